@@ -119,6 +119,9 @@ agent:
   # Ping tunnels and next hops every 5 s, so that a broken path is reported within 30 s. If false, idle tunnels
   # stay idle, only tunnels that have traffic are checked, and a path that silently drops large packets is not found.
   probePaths: true
+  # Write to the Node every 30 s, as Kilo does. Every agent receives all these writes, so set it to false in a cluster
+  # of more than about 50 nodes, unless you use Kilo's tools. See docs/operate/scale.md.
+  checkIns: true
   # Extra flags for `kg`, for example `["--prioritise-private-addresses"]`.
   extraArgs: []
   # Resources of each agent pod.

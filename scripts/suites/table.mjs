@@ -57,6 +57,7 @@ const MAP_FAILOVER = "test/e2e/dashboard/failover.test.ts";
 /** Suites of their own, because `cluster` checks that its tests use every permission of the charts they install. */
 const MESHMESH_PODS = "test/e2e/cluster/meshmesh.test.ts";
 const MIGRATION = "test/e2e/cluster/migration.test.ts";
+const CHECK_INS = "test/e2e/cluster/check-ins.test.ts";
 
 const CILIUM_ADD_ON = "test/e2e/cilium/add-on/beside-cilium.test.ts";
 const CILIUM = [BUILD, KUBECTL, HELM, API_SERVER, GO, "scripts/install.sh cilium", "scripts/cilium.sh 1.20"];
@@ -230,7 +231,7 @@ export const SUITES = {
   cluster: {
     full: true,
     paths: ["test/e2e/cluster"],
-    leaveOut: [MESHMESH_PODS, MIGRATION],
+    leaveOut: [MESHMESH_PODS, MIGRATION, CHECK_INS],
     // The hub in two-clusters.test.ts runs the default version on the old etcd.
     needs: [
       BUILD,
@@ -248,6 +249,13 @@ export const SUITES = {
   "meshmesh-pods": {
     full: true,
     paths: [MESHMESH_PODS],
+    needs: [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE],
+    weight: 2,
+    lock: "cluster",
+  },
+  "check-ins": {
+    full: true,
+    paths: [CHECK_INS],
     needs: [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE],
     weight: 2,
     lock: "cluster",

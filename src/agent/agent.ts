@@ -45,6 +45,12 @@ import { DEBOUNCE, MeshWriter, type Resync } from "./writer.ts";
  */
 const REPORT_FAILOVER_MS = { started: 500, ended: 50 };
 
+/**
+ * A resync reads the whole host, so a larger mesh gets fewer, which bounds their share of the CPU. Changes to routes,
+ * links and the firewall cause events and do not wait for it. Neither does a check-in, which brings its own resync.
+ */
+export const NODES_PER_RESYNC_PERIOD = 1_000;
+
 /** Makes the queue retry a reconcile whose failures are already in the status. */
 class IncompleteApply extends Error {}
 
@@ -223,7 +229,8 @@ export class Agent {
       if (this.#isSynced) await this.#reconcile(resync);
     } finally {
       // Every reconcile is a full resync, so the period starts again.
-      this.#reconcileAfter(this.#options.resyncPeriod * 1000);
+      const stretch = Math.max(1, this.#deps.nodes.items().size / NODES_PER_RESYNC_PERIOD);
+      this.#reconcileAfter(this.#options.resyncPeriod * 1000 * stretch);
     }
   }
 
@@ -259,6 +266,7 @@ export class Agent {
     const agent = {
       version: this.#deps.version,
       level: this.#options.failover ? AGENT_LEVEL : FAILOVER_LEVEL - 1,
+      offersPause: !this.#options.checkIns,
       vouches: this.#vouches ?? agentInfoOf(localNode).vouches,
       hasWireGuardFailure: !wasEligible,
     };
@@ -272,7 +280,7 @@ export class Agent {
       detours: this.#detourWatch.detours,
       proxiedServers: this.proxiedServers,
     };
-    const { plan, patch, version } = await resync.compute(this.#reconciler.plan(observed, view, resync));
+    const { plan, patch, ...checkIn } = await resync.compute(this.#reconciler.plan(observed, view, resync));
 
     // Apply.
     const result = await this.#reconciler.apply(plan, observed, resync);
@@ -296,7 +304,7 @@ export class Agent {
     };
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
-    if (mayPublish) this.#publisher.publish(storedNode, patch, version);
+    if (mayPublish) this.#publisher.publish(storedNode, patch, checkIn);
     if (wasEligible !== this.#eligibility.isEligible(now)) this.#writer.requestResync();
     this.#report({
       result: "applied",

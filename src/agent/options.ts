@@ -36,6 +36,8 @@ export interface AgentOptions {
   readonly iptablesForwardRules: boolean;
   /** Whether the continuous path checks send probes. */
   readonly probePaths: boolean;
+  /** If false, the agent pauses its check-ins while all their readers agree. */
+  readonly checkIns: boolean;
   /** Whether to announce support for gateway failover. One agent without it turns it off for the mesh. */
   readonly failover: boolean;
   /** The UDP port of failover messages. It must be the same on all agents. */

@@ -1,5 +1,5 @@
 /** A dry run of the controller: plans and diffs meshes from objects alone, without contacting a cluster. */
-import { STALE_AFTER_SECONDS } from "../health/index.ts";
+import { PAUSE_ENDED, PAUSED, STALE_AFTER_SECONDS } from "../health/index.ts";
 import { type Acceptance, lastSeenOf, type NodeObject, withoutVouched } from "../mesh/index.ts";
 import type { ClusterMeshObject } from "./api/types.ts";
 import {
@@ -186,6 +186,7 @@ function viewOf({ nodes, accepts }: ClusterObjects, keys: ForeignKeys): ClusterV
 /** Measures from the cluster's newest check-in, so that the age of the input files does not matter. */
 function staleNodes(nodes: readonly NodeObject[]): ReadonlySet<string> {
   const seen = nodes.map((node) => [node.metadata.name, lastSeenOf(node)] as const);
-  const newest = seen.reduce((latest, [, at]) => Math.max(latest, at), 0);
-  return new Set(seen.flatMap(([name, at]) => (at > 0 && newest - at >= STALE_AFTER_SECONDS ? [name] : [])));
+  const newest = seen.reduce((latest, [, at]) => Math.max(latest, at === PAUSED ? 0 : at), 0);
+  const isStale = (at: number) => at === PAUSE_ENDED || (at > 0 && newest - at >= STALE_AFTER_SECONDS);
+  return new Set(seen.flatMap(([name, at]) => (isStale(at) ? [name] : [])));
 }

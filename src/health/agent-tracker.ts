@@ -21,7 +21,7 @@ export interface WatchState {
   readonly now: number;
   /** When the API server last responded. */
   readonly lastContact: number;
-  /** The local node's `last-seen` as the API server has it; 0 if it has none. */
+  /** The local node's `last-seen` as the API server has it; 0 if it has none, or is paused. */
   readonly localLastSeen: number;
 }
 
@@ -43,7 +43,7 @@ export class AgentLivenessTracker {
   readonly #receivedAt = new Map<string, number>();
   readonly #outages = new OutageDetector();
 
-  /** Call it for every Node event, so that the time between two reconciles is not taken for an outage. */
+  /** Call it for every Node event and poll, so that the time between two reconciles is not taken for an outage. */
   recordContact({ lastContact, localLastSeen }: WatchState): void {
     this.#outages.recordContact(referenceTime(lastContact, localLastSeen));
   }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { ClusterLivenessTracker } from "./cluster-tracker.ts";
+import { PAUSE_ENDED, PAUSED } from "./liveness.ts";
 
 describe("ClusterLivenessTracker", () => {
   it("marks a node stale after 60 s of silence while others check in, until it checks in again", () => {
@@ -27,6 +28,24 @@ describe("ClusterLivenessTracker", () => {
     assert.deepEqual([...cluster.stale()], [], "the others have had no time to check in");
     cluster.run(["a", "b"], 61);
     assert.deepEqual([...cluster.stale()], ["c"]);
+  });
+
+  it("marks a paused node stale only 60 s after its pause has ended, although nobody checks in", () => {
+    const cluster = new TestCluster();
+    const record = (name: string, lastSeen: number) =>
+      cluster.tracker.record({ name, lastSeen }, cluster.now, cluster.now);
+    record("a", PAUSED);
+    record("b", PAUSED);
+    record("dead", PAUSE_ENDED);
+    cluster.run([], 3_600);
+    assert.deepEqual([...cluster.stale()], ["dead"]);
+    record("b", PAUSE_ENDED);
+    cluster.run([], 59);
+    assert.deepEqual([...cluster.stale()], ["dead"]);
+    cluster.run([], 1);
+    assert.deepEqual([...cluster.stale()], ["b", "dead"]);
+    record("b", PAUSED);
+    assert.deepEqual([...cluster.stale()], ["dead"]);
   });
 
   it("keeps a node stale across an outage", () => {

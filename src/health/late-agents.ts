@@ -1,5 +1,5 @@
 /** Decides for which neighbours an agent vouches. Times are milliseconds on a monotonic clock. */
-import type { CheckIn } from "./liveness.ts";
+import { type CheckIn, PAUSED } from "./liveness.ts";
 
 /** A check-in is due after 30 s. This leaves 15 s to probe and to vouch before the node is stale. */
 const LATE_MS = 45_000;
@@ -44,7 +44,8 @@ export class LateAgents {
         previous?.lastSeen === lastSeen ? previous : { lastSeen, checkedInAt, misses },
       );
     }
-    const ageOf = ({ name }: Node) => now - (this.#neighbours.get(name)?.checkedInAt ?? now);
+    const ageOf = ({ name, lastSeen }: Node) =>
+      lastSeen === PAUSED ? 0 : now - (this.#neighbours.get(name)?.checkedInAt ?? now);
     return rings.flatMap((predecessors) => {
       const punctual = predecessors.findIndex((node) => ageOf(node) < LATE_MS);
       return predecessors

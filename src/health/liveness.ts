@@ -1,6 +1,6 @@
 /**
  * The liveness rule. Every agent checks in every 30 s by writing the time to the `last-seen` annotation of
- * its Node. All times in this file are Unix seconds.
+ * its Node, unless it has paused its check-ins. All times in this file are Unix seconds.
  */
 
 /**
@@ -8,10 +8,24 @@
  */
 export const STALE_AFTER_SECONDS = 60;
 
+/** Takes the place of a node's last check-in while its pause holds. It never ages. */
+export const PAUSED = Number.MAX_SAFE_INTEGER;
+
+/**
+ * What a paused agent writes to `last-seen`, and so its last check-in once the pause has ended. It is the same on all
+ * nodes, so that programs that know no pauses see an outage of the control plane, in which they remove nobody.
+ */
+export const PAUSE_ENDED = 1;
+
+/** Whether the value is a time, which says something about the node's clock. */
+export function isTimestamp(lastSeen: number): boolean {
+  return lastSeen > PAUSE_ENDED && lastSeen < PAUSED;
+}
+
 export interface CheckIn {
   /** The node's name. */
   readonly name: string;
-  /** The `last-seen` annotation, by the node's own clock; 0 if it has none. */
+  /** The `last-seen` annotation, by the node's own clock; 0 if it has none, or `PAUSED`. */
   readonly lastSeen: number;
 }
 
@@ -44,7 +58,8 @@ export interface Observations {
   /** The most recent outage. Nodes that were alive at its start get 60 s from its end to check in again. */
   readonly outage?: Outage | undefined;
   /**
-   * By node name, the local time at which `last-seen` was seen to change. The initial list does not count.
+   * By node name, the local time at which `last-seen` was seen to change, which includes the end of a pause. The
+   * initial list does not count.
    */
   readonly receivedAt?: ReadonlyMap<string, number> | undefined;
 }
@@ -60,6 +75,7 @@ export function evaluateLiveness(observations: Observations): Liveness {
 
   return {
     isAlive({ name, lastSeen }, timing) {
+      if (lastSeen === PAUSED) return true;
       const received = timing === "receipt" ? receivedAt?.get(name) : undefined;
       // A receipt in the future was recorded before the local clock was set back, and is meaningless.
       const isUsable = received !== undefined && received - lastContact < STALE_AFTER_SECONDS;
@@ -72,7 +88,7 @@ export function evaluateLiveness(observations: Observations): Liveness {
       // An old timestamp proves a slow clock only if it has just been written. Otherwise the node may be
       // dead, or an outage may have delayed the check-in.
       const isKnown = offset > -STALE_AFTER_SECONDS || (isRecent && outage === undefined);
-      return lastSeen > 0 && isKnown ? offset : undefined;
+      return isTimestamp(lastSeen) && isKnown ? offset : undefined;
     },
   };
 }

@@ -2,7 +2,7 @@
 import { lookup } from "node:dns/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { projectNode, projectPeer } from "../api/index.ts";
-import { ClusterLivenessTracker, type Liveness, STALE_AFTER_SECONDS } from "../health/index.ts";
+import { ClusterLivenessTracker, isTimestamp, type Liveness, STALE_AFTER_SECONDS } from "../health/index.ts";
 import {
   type Address,
   compareAddresses,
@@ -23,10 +23,8 @@ import {
   sameValue,
 } from "../kube/index.ts";
 import {
-  AGENT_ANNOTATION,
   ANNOTATIONS,
   annotationsOf,
-  announcedVersion,
   lastSeenOf,
   type MeshOptions,
   memoizeByIdentity,
@@ -38,6 +36,7 @@ import {
   parseNode,
   peerFacts,
   readGranularity,
+  withoutCheckIn,
 } from "../mesh/index.ts";
 import { systemClock as clock, exponentialBackoff, InputError, WorkQueue } from "../runtime/index.ts";
 import { type Installation, type InstallationSelection, readInstallation } from "./installation.ts";
@@ -169,18 +168,13 @@ class MeshReader {
 
   /** Whether an update is only a live node's check-in, or changes nothing that the mesh reads. */
   recordIfRoutine(before: RawObject, after: RawObject): boolean {
-    const withoutCheckIn = (raw: RawObject) => {
-      const node = this.#project(raw);
-      const version = announcedVersion(node);
-      const annotations = { ...annotationsOf(node), [ANNOTATIONS.lastSeen]: "", [AGENT_ANNOTATION]: version };
-      return { ...node, metadata: { ...node.metadata, annotations } };
-    };
-    const checkIn = { name: after.metadata.name, lastSeen: lastSeenOf(this.#project(after)) };
-    const advance = checkIn.lastSeen - lastSeenOf(this.#project(before));
+    const [previous, node] = [this.#project(before), this.#project(after)];
+    const checkIn = { name: after.metadata.name, lastSeen: lastSeenOf(node) };
+    const advance = checkIn.lastSeen - lastSeenOf(previous);
     const isLiveCheckIn = advance > 0 && this.#alive.has(checkIn.name);
     // Dated by the next resync, check-ins could seem far enough apart for an outage, which spares dead nodes.
     if (isLiveCheckIn) this.#liveness.record(checkIn, clock.elapsed(), clock.now());
-    return (advance === 0 || isLiveCheckIn) && sameValue(withoutCheckIn(before), withoutCheckIn(after));
+    return (advance === 0 || isLiveCheckIn) && sameValue(withoutCheckIn(previous), withoutCheckIn(node));
   }
 
   async snapshot(rawNodes: readonly RawObject[], rawPeers: readonly RawObject[]): Promise<MeshSnapshot> {
@@ -223,8 +217,8 @@ class MeshReader {
     const offsets = new Map<string, number>();
     for (const node of nodes) {
       const { name } = node.metadata;
-      const lastSeen = lastSeenOf({ metadata: node.metadata });
-      const offset = lastSeen - (checkInTime(node) ?? Math.min(lastSeen, now));
+      const lastSeen = lastSeenOf(this.#project(node));
+      const offset = isTimestamp(lastSeen) ? lastSeen - (checkInTime(node) ?? Math.min(lastSeen, now)) : 0;
       offsets.set(name, offset);
       this.#liveness.record({ name, lastSeen }, elapsed, (now + offset) * 1_000);
     }
@@ -234,7 +228,7 @@ class MeshReader {
         lastSeen > 0 &&
         !stale.has(name) &&
         (timing === "receipt" || (offsets.get(name) ?? 0) > -STALE_AFTER_SECONDS),
-      clockOffset: ({ name, lastSeen }) => (lastSeen > 0 ? offsets.get(name) : undefined),
+      clockOffset: ({ name, lastSeen }) => (isTimestamp(lastSeen) ? offsets.get(name) : undefined),
     };
   }
 
@@ -290,7 +284,13 @@ const CHECK_IN_FIELDS = { "f:metadata": { "f:annotations": { [`f:${ANNOTATIONS.l
 function trimNode(node: RawObject): RawObject {
   const managedFields = [{ time: checkInEntry(node)?.time, fieldsV1: CHECK_IN_FIELDS }];
   const metadata = { ...node.metadata, managedFields };
-  return { ...node, metadata, status: { addresses: fieldsOf(node.status).addresses } };
+  const { addresses, conditions, nodeInfo } = fieldsOf(node.status);
+  const ready = itemsOf(conditions).filter((each) => fieldsOf(each).type === "Ready");
+  return {
+    ...node,
+    metadata,
+    status: { addresses, conditions: ready, nodeInfo: { bootID: fieldsOf(nodeInfo).bootID } },
+  };
 }
 
 /** Of equally common values, `fallback` wins, and then the first in the order of their keys. */

@@ -26,7 +26,15 @@ export function mergePrefixes(prefixes: Iterable<Prefix>): Prefix[] {
 /** Removes duplicates; keeps overlaps and the order of first appearance. */
 export function uniquePrefixes(prefixes: Iterable<Prefix>): Prefix[] {
   const seen = new Set<string>();
-  return [...prefixes].filter(({ text }) => seen.size < seen.add(text).size);
+  return trimmed([...prefixes].filter(({ text }) => seen.size < seen.add(text).size));
+}
+
+/**
+ * A copy without spare capacity, for an array that is kept for each of thousands of objects. V8 gives the result of
+ * `filter` or `flatMap` room for 17 items.
+ */
+export function trimmed<Item>(items: readonly Item[]): Item[] {
+  return items.slice();
 }
 
 /** The canonical texts of prefixes or addresses, for exact lookups. */

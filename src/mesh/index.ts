@@ -44,6 +44,7 @@ export {
   readGranularity,
   readWithheldKey,
 } from "./facts/annotations.ts";
+export * from "./facts/check-in-pause.ts";
 export * from "./facts/discover-addresses.ts";
 export type { LearnedEndpoint } from "./facts/discovered-endpoints.ts";
 export { parseNode } from "./facts/mesh.ts";

@@ -18,6 +18,8 @@ export interface NodeObject {
   readonly status?:
     | { readonly addresses?: readonly { readonly type: string; readonly address: string }[] | undefined }
     | undefined;
+  /** Derived from the status by `kubeletTagOf`. Absent while the kubelet is silent. */
+  readonly kubeletTag?: string | undefined;
 }
 
 export interface PeerObject {

@@ -96,6 +96,12 @@ spec:
             {{- if eq (toString .Values.agent.probePaths) "false" }}
             - --probe-paths=false
             {{- end }}
+            {{- if eq (toString .Values.agent.checkIns) "false" }}
+            {{- if .Values.migration.enabled }}
+            {{- fail "Kilo needs check-ins; set agent.checkIns=true while migration.enabled is true" }}
+            {{- end }}
+            - --check-ins=false
+            {{- end }}
             {{- with .Values.failover }}
             {{- if eq (toString .enabled) "false" }}
             - --failover=false

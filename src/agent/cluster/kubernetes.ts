@@ -31,6 +31,18 @@ const API_SERVER_PORT = 6443;
 /** How long a watch may stay completely silent after this agent has changed its Node. */
 const ECHO_TIMEOUT_MS = 10_000;
 
+/**
+ * Without check-ins, a working watch is as silent as a stalled one. Renewing it costs one small request, and shows
+ * sooner than a bookmark, which comes once a minute, that there is no outage.
+ */
+export const WATCH_SECONDS_WITHOUT_CHECK_INS = 20;
+
+/** Agents spread their lists so that the API servers send about this many objects a second, 200 MB for Nodes. */
+const LISTED_OBJECTS_PER_SECOND = 20_000;
+
+/** An agent that has had no contact for 90 s tries another route to the API server. */
+const MAX_RELIST_SPREAD_MS = 45_000;
+
 export interface Kubernetes {
   readonly nodes: Reflector<NodeObject>;
   readonly peers: Reflector<WatchedPeer>;
@@ -83,19 +95,28 @@ export function connectKubernetes(
     if (status.kind === "failed") handlers.onFailed();
     if (status.kind === "live") handlers.onConnected();
   };
-  const nodes = createReflector<NodeObject>({
+  const relistSpreadMs = (objects: number): number =>
+    Math.min(MAX_RELIST_SPREAD_MS, (objects * nodes.items().size * 1_000) / LISTED_OBJECTS_PER_SECOND);
+  const nodes: Reflector<NodeObject> = createReflector<NodeObject>({
     client,
     resource: NODES,
     watchList: true,
+    relistSpreadMs,
+    watchSeconds: options.checkIns ? undefined : WATCH_SECONDS_WITHOUT_CHECK_INS,
     project: projectNode(options.mesh.topologyLabel, overlayOf(options.mesh).annotations),
     onChange: handlers.onNode,
     onSynced: () => handlers.onChange("nodes"),
-    onStatus: (status) => handleStatus("nodes", status),
+    onStatus: (status) => {
+      handleStatus("nodes", status);
+      // What has stalled this watch has probably stalled the other, which would take minutes to notice.
+      if (status.kind === "failed" && !options.checkIns && peers.live) peers.reconnect();
+    },
   });
   const peers = createReflector<WatchedPeer>({
     client,
     resource: PEERS,
     watchList: true,
+    relistSpreadMs,
     project: watchedPeer,
     onChange: (change) => {
       if (!isStatusOnly(change))

@@ -3,6 +3,8 @@ import {
   AgentLivenessTracker,
   type CheckInTiming,
   type Liveness,
+  PAUSE_ENDED,
+  PAUSED,
   type WatchState,
 } from "../../health/index.ts";
 import { familyBits, type Prefix, parsePrefix } from "../../ip/index.ts";
@@ -19,8 +21,10 @@ import {
   lastSeenOf,
   meshMode,
   type NodeObject,
+  offersPause,
   STALE_METRIC,
   vouchedNodes,
+  withoutCheckIn,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
 import type { ObjectCache } from "../dependencies.ts";
@@ -41,11 +45,15 @@ export class NodeWatch {
   readonly #tracker = new AgentLivenessTracker();
   /** As of the last reconcile. An event that can change it triggers the next one. */
   #timing: CheckInTiming = "timestamp";
-  #aliveCount = 0;
+  #staleCount = 0;
+  /** Only these nodes can go stale. */
+  #unpaused = new Set<string>();
   #vouched = "";
   /** Which route to the API server is being tried. */
   #routeAttempt = 0;
   #hasAdopted = false;
+  /** The last contact at which this node's pause still held, or 0. */
+  #pausedAt = 0;
   #stopPolling: (() => void) | undefined;
 
   constructor(options: NodeWatchOptions) {
@@ -65,12 +73,20 @@ export class NodeWatch {
     const state = this.#watchState();
     this.#tracker.recordContact(state);
     const wasAlive = change.kind === "changed" && this.#isAlive(change.previous, this.#tracker.peek(state));
-    if (!wasAlive) this.#options.onChange();
+    if (!wasAlive || this.#affectsPause(change)) this.#options.onChange();
     else if (!differsOnlyInCheckIn(change.previous, change.object)) this.#options.onChange(change);
     if (change.kind === "removed") this.#tracker.forget(change.name);
+    if (change.kind === "removed" || lastSeenOf(change.object) === PAUSED) this.#unpaused.delete(change.name);
+    else this.#unpaused.add(change.name);
     if (change.kind === "changed" && lastSeenOf(change.previous) !== lastSeenOf(change.object)) {
       this.#tracker.recordCheckIn(change.name, state.now);
     }
+  }
+
+  /** Whether this agent may have to check in at once. */
+  #affectsPause({ name, previous, object }: Extract<Change<NodeObject>, { kind: "changed" }>): boolean {
+    const hasEnded = name === this.#options.hostname && lastSeenOf(object) === PAUSE_ENDED;
+    return hasEnded || offersPause(previous) !== offersPause(object);
   }
 
   /** The liveness for one reconcile. The first call adopts the nodes that are configured on the host. */
@@ -81,33 +97,42 @@ export class NodeWatch {
       this.#tracker.adopt(nodes.map(identityOf), configurationOf(host), state.lastContact);
     this.#hasAdopted = true;
     this.#timing = checkInTiming(meshMode(nodes));
-    this.#aliveCount = this.#countAlive(state);
-    this.#vouched = this.#listVouched(this.#aliveCount, state);
+    this.#unpaused = new Set(
+      nodes.flatMap((node) => (lastSeenOf(node) === PAUSED ? [] : node.metadata.name)),
+    );
+    this.#staleCount = this.#countStale(state);
+    this.#vouched = this.#listVouched(this.#staleCount, state);
     return this.#tracker.evaluate(state);
   }
 
   #poll(): void {
     const state = this.#watchState();
-    const aliveCount = this.#countAlive(state);
+    // Without check-ins, most contacts bring no event.
+    this.#tracker.recordContact(state);
+    const staleCount = this.#countStale(state);
     const routeAttempt = apiServerAttempt(state.now - state.lastContact);
-    const vouched = this.#listVouched(aliveCount, state);
-    const hasMembersChanged = aliveCount < this.#aliveCount || vouched !== this.#vouched;
+    const vouched = this.#listVouched(staleCount, state);
+    const hasMembersChanged = staleCount > this.#staleCount || vouched !== this.#vouched;
     if (hasMembersChanged || routeAttempt !== this.#routeAttempt) this.#options.onChange();
     this.#vouched = vouched;
-    this.#aliveCount = aliveCount;
+    this.#staleCount = staleCount;
     this.#routeAttempt = routeAttempt;
   }
 
-  #countAlive(state: WatchState): number {
+  #countStale(state: WatchState): number {
     const liveness = this.#tracker.peek(state);
+    const nodes = this.#options.nodes.items();
     let count = 0;
-    for (const node of this.#options.nodes.items().values()) if (this.#isAlive(node, liveness)) count += 1;
+    for (const name of this.#unpaused) {
+      const node = nodes.get(name);
+      if (node && !this.#isAlive(node, liveness)) count += 1;
+    }
     return count;
   }
 
-  #listVouched(aliveCount: number, state: WatchState): string {
+  #listVouched(staleCount: number, state: WatchState): string {
     const nodes = this.#options.nodes.items();
-    if (aliveCount === nodes.size) return "";
+    if (staleCount === 0) return "";
     const liveness = this.#tracker.peek(state);
     return [...vouchedNodes([...nodes.values()], (node) => !this.#isAlive(node, liveness))].join();
   }
@@ -119,11 +144,11 @@ export class NodeWatch {
   #watchState(): WatchState {
     const { nodes, hostname, clock } = this.#options;
     const now = clock.now();
-    return {
-      now: Math.floor(now / 1000),
-      lastContact: Math.floor((nodes.lastContactAt ?? now) / 1000),
-      localLastSeen: lastSeenOf(nodes.items().get(hostname)),
-    };
+    const lastContact = Math.floor((nodes.lastContactAt ?? now) / 1000);
+    const lastSeen = lastSeenOf(nodes.items().get(hostname));
+    if (lastSeen === PAUSED) this.#pausedAt = lastContact;
+    const localLastSeen = lastSeen === PAUSED ? 0 : lastSeen === PAUSE_ENDED ? this.#pausedAt : lastSeen;
+    return { now: Math.floor(now / 1000), lastContact, localLastSeen };
   }
 }
 
@@ -146,13 +171,11 @@ function announcesSame(previous: NodeObject, node: NodeObject): boolean {
 }
 
 function jsonWithoutCheckIn(node: NodeObject): string {
-  // JSON omits undefined values. Deleting the keys would take twice as long.
-  const annotations = {
-    ...node.metadata.annotations,
-    [ANNOTATIONS.lastSeen]: undefined,
-    [AGENT_ANNOTATION]: undefined,
-  };
-  return JSON.stringify({ ...node, metadata: { ...node.metadata, annotations } });
+  const { metadata, ...rest } = withoutCheckIn(node);
+  return JSON.stringify([
+    rest,
+    { ...metadata, annotations: { ...metadata.annotations, [AGENT_ANNOTATION]: "" } },
+  ]);
 }
 
 function identityOf(node: NodeObject) {

@@ -1,4 +1,13 @@
-import { type AnnotationPatch, checkInPatch, type NodeObject, withAnnotations } from "../../mesh/index.ts";
+import { StatusError } from "../../kube/index.ts";
+import {
+  ANNOTATIONS,
+  type AnnotationPatch,
+  type CheckIn,
+  checkInPatch,
+  type NodeObject,
+  staysPaused,
+  withAnnotations,
+} from "../../mesh/index.ts";
 import { backoffDelay, WorkQueue, withTimeout } from "../../runtime/index.ts";
 import { createWarnOnce, type WarnOnce } from "../../telemetry/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
@@ -18,6 +27,9 @@ const FAST_RETRY = { initialMs: 1_000, maxMs: 1_000, random: Math.random };
 
 /** If the watch is live this long after a write and has not delivered it, another writer overwrote it. */
 const WATCH_LATENCY_MS = 5_000;
+
+/** How long discovered endpoints that did not fit on the Node count as written. */
+const TOO_LARGE_RETRY_MS = 10 * 60_000;
 
 type Dependencies = Pick<AgentDependencies, "patchLocalNode" | "clock" | "metrics" | "log">;
 
@@ -41,8 +53,8 @@ interface UnconfirmedValue extends Pick<Write, "uid"> {
 }
 
 /**
- * Writes the local Node's annotations when they differ, and a check-in 30 s after the last write. Writes run
- * in the background, one at a time, so that a slow API server never delays a reconcile.
+ * Writes the local Node's annotations when they differ, and a check-in 30 s after the last write unless they are paused.
+ * Writes run in the background, one at a time, so that a slow API server never delays a reconcile.
  */
 export class NodePublisher {
   readonly #deps: Dependencies;
@@ -94,15 +106,16 @@ export class NodePublisher {
   }
 
   /** Writes the patch or, if one is due, a check-in. During a write it only requests another reconcile. */
-  publish(node: NodeObject, patch: AnnotationPatch | undefined, version: string): void {
+  publish(node: NodeObject, patch: AnnotationPatch | undefined, checkIn: Omit<CheckIn, "now">): void {
     if (this.#write !== undefined) {
       this.#skippedDuringWrite = true;
       return;
     }
     if (!this.#isDue && (patch === undefined || this.#failures > 0)) return;
+    if (patch === undefined && staysPaused(node, checkIn)) return;
     const now = Math.floor(this.#deps.clock.now() / 1000);
     this.#write = {
-      annotations: patch ?? checkInPatch({ now, version }),
+      annotations: patch ?? checkInPatch({ ...checkIn, now }),
       kind: patch ? "publish" : "checkin",
       uid: node.metadata.uid,
     };
@@ -139,11 +152,12 @@ export class NodePublisher {
   }
 
   async #send({ annotations, kind, uid }: Write, signal: AbortSignal): Promise<void> {
-    const { patchLocalNode, clock, metrics } = this.#deps;
+    const { clock, metrics } = this.#deps;
     this.#reconnectedDuringWrite = false;
+    let written: AnnotationPatch;
     try {
-      await withTimeout({ clock, milliseconds: WRITE_TIMEOUT_MS, signal }, (limited) =>
-        patchLocalNode(annotations, limited),
+      written = await withTimeout({ clock, milliseconds: WRITE_TIMEOUT_MS, signal }, (limited) =>
+        this.#patch(annotations, limited),
       );
     } catch (error) {
       if (signal.aborted) return;
@@ -161,12 +175,32 @@ export class NodePublisher {
     }
     this.#failures = 0;
     this.#warnings.clear("write");
-    const until = clock.now() + WATCH_LATENCY_MS;
-    for (const [name, value] of Object.entries(annotations))
+    for (const [name, value] of Object.entries(annotations)) {
+      const until = clock.now() + (name in written ? WATCH_LATENCY_MS : TOO_LARGE_RETRY_MS);
       this.#unconfirmed.set(name, { value, until, uid });
+    }
     metrics.writes.add(1, { kind });
     this.#queue.addAfter(CHECK_IN_MS);
     if (!this.#hasWritten) this.#callbacks.onFirstWrite();
     this.#hasWritten = true;
+  }
+
+  /**
+   * Returns what was written. Other programs share the 256 KiB for a Node's annotations, and the node must stay in the
+   * mesh even if its one large annotation does not fit.
+   */
+  async #patch(annotations: AnnotationPatch, signal: AbortSignal): Promise<AnnotationPatch> {
+    const { [ANNOTATIONS.discoveredEndpoints]: endpoints, ...rest } = annotations;
+    try {
+      await this.#deps.patchLocalNode(annotations, signal);
+      if (endpoints !== undefined) this.#warnings.clear("size");
+      return annotations;
+    } catch (error) {
+      if (endpoints === undefined || !(error instanceof StatusError) || error.status !== 422) throw error;
+      await this.#deps.patchLocalNode(rest, signal);
+      const message = "cannot publish the discovered endpoints; nodes behind NAT may not find each other";
+      this.#warnings.raise({ key: "size", message, context: { error } });
+      return rest;
+    }
   }
 }

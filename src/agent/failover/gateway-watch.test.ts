@@ -27,6 +27,10 @@ async function follower(t: TestContext) {
       device = undefined;
     },
     checkIn: (lastSeen: number) => nodes.set("a1", meshNode("a1", { lastSeen })),
+    pause() {
+      const annotations = { "kilo.squat.ai/last-seen": "1", "kilomesh.io/agent": "0.2.0+pausetag 1" };
+      nodes.set("a1", { metadata: { name: "a1", annotations }, kubeletTag: "tag" });
+    },
   };
   await gateway.open();
   const leader = { name: "a1", internalIPs: [{ address: parseAddress("127.0.0.1") }], endpoints: [{ port }] };
@@ -35,10 +39,16 @@ async function follower(t: TestContext) {
   const nodes = new Map([["a1", meshNode("a1", { lastSeen: NOW })]]);
   const clock = createFakeClock(NOW * 1000);
   const changes: string[] = [];
+  const api: { silentSince?: number | undefined } = {};
   const watch: GatewayWatch = new GatewayWatch({
     topology: () => topology,
     privateLink: () => "lo",
-    nodes: { items: () => nodes },
+    nodes: {
+      items: () => nodes,
+      get lastContactAt() {
+        return api.silentSince ?? clock.now();
+      },
+    },
     prober: {
       echo: async () => (gateway.answers.echo ? { kind: "reply", rttMs: 1 } : { kind: "lost" }),
       connect: async () => gateway.answers.connect,
@@ -56,7 +66,7 @@ async function follower(t: TestContext) {
       for (let turn = 0; turn < 2; turn++) await sleep(1);
     }
   };
-  return { gateway, watch, changes, run };
+  return { gateway, watch, changes, run, api };
 }
 
 describe("a gateway's WireGuard port", () => {
@@ -99,6 +109,20 @@ describe("a gateway's WireGuard port", () => {
     gateway.close();
     await run(10);
     assert.deepEqual(changes, []);
+  });
+
+  it("proves nothing once the API server has shown for two minutes that the gateway's pause holds", async (t) => {
+    const { gateway, watch, run, api } = await follower(t);
+    gateway.pause();
+    await run(5);
+    api.silentSince = (NOW + 5) * 1_000;
+    gateway.close();
+    await run(150);
+    api.silentSince = undefined;
+    await run(115);
+    assert.deepEqual(watch.lost, ["a1"]);
+    await run(10);
+    assert.deepEqual(watch.lost, []);
   });
 
   it("proves nothing once the gateway's agent has been heard since the first refusal", async (t) => {

@@ -1,6 +1,6 @@
 /** Probes the WireGuard ports of this location's gateways, to find those that have lost their state. */
 import { createSocket, type Socket } from "node:dgram";
-import { GatewayPort } from "../../health/index.ts";
+import { GatewayPort, PAUSED } from "../../health/index.ts";
 import type { Address } from "../../ip/index.ts";
 import type { PathProber } from "../../linux/index.ts";
 import { lastSeenOf, type NodeObject, type Topology } from "../../mesh/index.ts";
@@ -17,7 +17,7 @@ const ALIVE_TIMEOUT_MS = 400;
 export interface GatewayWatchOptions {
   readonly topology: () => Topology | undefined;
   readonly privateLink: () => string | undefined;
-  readonly nodes: Pick<ObjectCache<NodeObject>, "items">;
+  readonly nodes: Pick<ObjectCache<NodeObject>, "items" | "lastContactAt">;
   readonly prober: Pick<PathProber, "echo" | "connect">;
   /** A TCP port that answers with a reset, for hosts that filter ICMP. */
   readonly closedPort: number;
@@ -79,6 +79,7 @@ export class GatewayWatch {
       const lastSeen = node ? lastSeenOf(node) : 0;
       // The gateway's clock may be ahead, so an old check-in can look like a new one.
       if (lastSeen !== gateway.lastSeen) gateway.port.agentHeard(lastSeen);
+      if (lastSeen === PAUSED) gateway.port.pauseHeld((nodes.lastContactAt ?? 0) / 1000);
       gateway.lastSeen = lastSeen;
       if (gateway.isSilent) void this.#recordSilence(gateway);
       this.#probe(gateway);

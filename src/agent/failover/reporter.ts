@@ -11,6 +11,7 @@ const TAKEOVERS = {
   failure: { reason: "leader-failed", because: "it stopped forwarding" },
   cordon: { reason: "cordoned", because: "it is cordoned" },
   preferred: { reason: "preferred", because: "this node is the preferred gateway" },
+  silence: { reason: "leader-failed", because: "its agent has stopped" },
 } as const;
 
 export interface ReporterOptions {
@@ -45,7 +46,7 @@ export class FailoverReporter {
     const { events, metrics, log } = this.#options;
     if (cause === "confirm") return;
     const { reason, because } = TAKEOVERS[cause];
-    const isFailure = cause === "failure";
+    const isFailure = reason === "leader-failed";
     this.#ownReason = reason;
     log[isFailure ? "warn" : "info"]("taking over as the location's leader", { previous, reason, epoch });
     metrics.failovers.add(1, { reason });

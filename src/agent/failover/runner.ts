@@ -2,7 +2,7 @@
  * Drives the failover logic: feeds it the topology, probe answers and messages, and carries out what it asks for.
  * It runs beside the reconcile loop, and needs no API server once the agent has its first topology.
  */
-import { Failover, type FailoverOutput, type Message } from "../../health/index.ts";
+import { Failover, type FailoverOutput, MAX_LATE_MINUTES, type Message } from "../../health/index.ts";
 import type { Change } from "../../kube/index.ts";
 import type { RouteChecker } from "../../linux/index.ts";
 import { agentLevel, FAILOVER_LEVEL, type NodeObject, type Topology } from "../../mesh/index.ts";
@@ -224,7 +224,12 @@ export class FailoverRunner {
     const topology = this.#topology;
     if (topology === undefined) return undefined;
     const isFirst = this.#logic === undefined;
-    this.#logic ??= new Failover({ timeoutMs, holdMs }, this.#loaded.claims, this.#loaded.verified);
+    const maxSilenceMs = this.#options.checkIns ? undefined : MAX_LATE_MINUTES * 60_000;
+    this.#logic ??= new Failover(
+      { timeoutMs, holdMs, maxSilenceMs },
+      this.#loaded.claims,
+      this.#loaded.verified,
+    );
     this.#loaded = EMPTY_STATE;
     const logic = this.#logic;
     this.#isViewOutdated = false;

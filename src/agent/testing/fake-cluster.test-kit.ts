@@ -84,6 +84,8 @@ export class FakeCluster {
   connection: "up" | "down" | "watch-down" | "writes-down" = "up";
   /** Whether the agents of other nodes check in. */
   othersLive = true;
+  /** Whether the watch is renewed every 20 s, as with `--check-ins=false`. */
+  renewsWatch = false;
   /** Names of nodes that have stopped checking in. */
   readonly silent = new Set<string>();
   /** How far, in seconds, the clocks of other nodes are ahead of this host's. */
@@ -183,6 +185,7 @@ export class FakeCluster {
 
   /** Lets the other nodes check in if they are due and the server accepts writes. */
   tick(): void {
+    if (this.renewsWatch && Date.now() - this.#lastContact >= 20_000) this.#deliver();
     if (Date.now() - this.#lastCheckInAt < CHECK_IN_SECONDS * 1000) return;
     if (!this.#isWritable) return;
     this.#lastCheckInAt = Date.now();

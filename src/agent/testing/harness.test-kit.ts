@@ -340,6 +340,7 @@ export const DEFAULTS: AgentOptions = {
   internalCIDRs: [],
   iptablesForwardRules: false,
   probePaths: true,
+  checkIns: true,
   failover: true,
   failoverPort: 1108,
   failoverTimeoutMs: 500,

@@ -1,8 +1,9 @@
 /** Reduces a Node to the fields that the mesh reads, which is about 1 kB out of 10 kB. */
 
+import { trimmed } from "../../ip/index.ts";
 import { fieldsOf, type RawObject } from "../../kube/index.ts";
 import { nearMissKeyFilter } from "../../mesh/facts/near-misses/index.ts";
-import type { NodeObject } from "../../mesh/index.ts";
+import { kubeletTagOf, type NodeObject } from "../../mesh/index.ts";
 
 const KEPT_PREFIXES = ["kilo.squat.ai/", "kilomesh.io/"] as const;
 
@@ -34,7 +35,8 @@ export function projectNode(
       annotations: keptAnnotations(raw, cniAnnotations, isNearMiss, intern),
     },
     spec: keptSpec(raw.spec),
-    status: { addresses: addresses(raw.status, intern) },
+    status: { addresses: trimmed(addresses(raw.status, intern)) },
+    ...kubeletTagOf(raw.status),
   });
 }
 
@@ -83,7 +85,9 @@ function keptSpec(spec: unknown): NodeObject["spec"] {
   const { podCIDR, podCIDRs, unschedulable } = fieldsOf(spec);
   return {
     podCIDR: typeof podCIDR === "string" ? podCIDR : undefined,
-    podCIDRs: Array.isArray(podCIDRs) ? podCIDRs.filter((cidr) => typeof cidr === "string") : undefined,
+    podCIDRs: Array.isArray(podCIDRs)
+      ? trimmed(podCIDRs.filter((cidr) => typeof cidr === "string"))
+      : undefined,
     ...(unschedulable === true && { unschedulable }),
   };
 }

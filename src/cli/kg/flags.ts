@@ -147,7 +147,7 @@ export const AGENT_FLAGS = {
   resyncPeriod: durationFlag({
     name: "resync-period",
     default: "30s",
-    help: "Interval between full reconciles",
+    help: "Interval between full reconciles. It grows in proportion beyond 1,000 nodes",
   }),
   internalCIDRs: prefixesFlag({
     name: "internal-cidr",
@@ -202,6 +202,11 @@ export const AGENT_FLAGS = {
     name: "probe-paths",
     default: true,
     help: "Ping tunnels and next hops every 5 s. If false, idle tunnels stay idle, and their failures go unnoticed",
+  }),
+  checkIns: booleanFlag({
+    name: "check-ins",
+    default: true,
+    help: "Write to the Node every 30 s, as Kilo does. If false on all agents, they rely on the kubelets' heartbeats instead",
   }),
   failover: booleanFlag({
     name: "failover",
@@ -279,6 +284,7 @@ export function agentOptions(values: FlagValues<typeof AGENT_FLAGS>, systemHostn
     prioritisePrivateAddresses: values.prioritisePrivateAddresses,
     iptablesForwardRules: values.iptablesForwardRules,
     probePaths: values.probePaths,
+    checkIns: values.checkIns,
     failover: values.failover,
     failoverPort: values.failoverPort,
     failoverTimeoutMs: values.failoverTimeout,

@@ -1,4 +1,6 @@
 /** The flags of `kg plan`, including its substitutes for DNS and the clock. */
+
+import { isTimestamp, PAUSED } from "../../health/index.ts";
 import { type Address, parseAddress } from "../../ip/index.ts";
 import { lastSeenOf, type NodeObject, type Resolve } from "../../mesh/index.ts";
 import { isDnsName } from "../../wireguard/index.ts";
@@ -86,7 +88,12 @@ const RECENT_SECONDS = 60;
  * count: otherwise one node with a fast clock would make all others look stale.
  */
 export function newestLastSeen(nodes: readonly NodeObject[], now = Date.now() / 1000): number {
-  const times = nodes.map(lastSeenOf);
+  const all = nodes.map(lastSeenOf);
+  const times = all.filter(isTimestamp);
   const newest = (some: readonly number[]) => some.reduce((max, time) => Math.max(max, time), 0);
-  return newest(times.filter((time) => Math.abs(time - now) <= RECENT_SECONDS)) || newest(times);
+  return (
+    newest(times.filter((time) => Math.abs(time - now) <= RECENT_SECONDS)) ||
+    newest(times) ||
+    (all.includes(PAUSED) ? Math.floor(now) : 0)
+  );
 }

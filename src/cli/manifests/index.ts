@@ -1,16 +1,18 @@
 /** Loads Kubernetes objects from the files that `kubectl apply -f` takes, with the same meaning. */
+
 import {
   CLUSTER_MESH_GROUP,
   CLUSTERMESH_ANNOTATIONS,
   type ClusterMeshObject,
   namespaceOf,
 } from "../../clustermesh/index.ts";
-import { isMapping } from "../../kube/index.ts";
+import { fieldsOf, isMapping } from "../../kube/index.ts";
 import { decodeText } from "../../kube/yaml/index.ts";
 import { nearestWord } from "../../mesh/facts/near-misses/index.ts";
 import {
   ACCEPT_CONFIG_MAP,
   type Acceptance,
+  kubeletTagOf,
   type NodeObject,
   type PeerObject,
   quoted,
@@ -59,7 +61,9 @@ export async function loadObjects(
   for (const document of documents) {
     const { origin, value, kind, name, where } = identify(document);
     if (kind === "Node" || kind === "Peer") {
-      if (kind === "Node") nodes.apply(`Node ${name}`, origin, decode(NodeManifest, value, where, warn));
+      const kubelet = kubeletTagOf(fieldsOf(value).status);
+      if (kind === "Node")
+        nodes.apply(`Node ${name}`, origin, { ...decode(NodeManifest, value, where, warn), ...kubelet });
       else peers.apply(`Peer ${name}`, origin, decode(PeerManifest, value, where, warn));
       checkName("name", name, origin);
     } else if (kind === "ConfigMap" && name === ACCEPT_CONFIG_MAP) {

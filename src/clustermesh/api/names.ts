@@ -121,4 +121,12 @@ export const CLUSTERMESH_ANNOTATIONS = [
     example: "10.200.1.187",
     meaning: "Marks the Peer of a standby, and gives its only allowed IP.",
   },
+  {
+    annotation: PEER_ANNOTATIONS.checkIns,
+    on: "Peer",
+    writer: "controller",
+    example: "optional",
+    meaning:
+      "Lets this cluster's agents [pause their check-ins](../operate/scale.md#pause-the-check-ins). It is set only if they offer to.",
+  },
 ] as const;

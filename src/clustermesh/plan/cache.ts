@@ -268,9 +268,10 @@ function audienceOf(exported: ClusterExport, target: TargetSummary): Audience {
     takesStandbys: target.hasFailover && exported.standbys.length > 0,
     // Only a source with failover gets the Peers of the target's standbys, and so can answer them.
     takesWitnesses: target.needsWitnesses && exported.hasFailover,
+    offersPause: target.offersPause,
   };
 }
 
-function audienceKey({ families, takesStandbys, takesWitnesses }: Audience): string {
-  return `${families} ${takesStandbys} ${takesWitnesses}`;
+function audienceKey({ families, takesStandbys, takesWitnesses, offersPause }: Audience): string {
+  return `${families} ${takesStandbys} ${takesWitnesses} ${offersPause}`;
 }

@@ -136,6 +136,7 @@ export class Failover {
     disputes.receive(from, message, now);
     inquiries.receive(from, type, now);
     if (context.view.local.gateways.includes(from)) this.#gatewayHeardAt = now;
+    if (from === context.leader) handover.leaderHeard(now);
     if (type === "prepared") handover.acknowledged(from);
     if (type === "prepare" && sender.member.isEligible) {
       this.#toPrepare.add(from);

@@ -1,4 +1,7 @@
-/** Plans the takeover from a leader that still works: at once if it is cordoned, or else after the hold time. */
+/**
+ * Plans the takeover from a leader that still works: at once if it is cordoned, after the hold time if this node is
+ * preferred, and after minutes if its agent is gone.
+ */
 import { audienceOf, type Context, isLocal } from "./context.ts";
 import { NEVER, ProbeHistory } from "./probes.ts";
 import { Repeater } from "./repeater.ts";
@@ -22,6 +25,9 @@ const RETRY_MS = 10_000;
 
 /** A cordoned leader is about to go away, so agents that do not answer delay the handover only this long. */
 const CORDON_WAIT_MS = 10_000;
+
+/** A standby sends a hello to a leader from which it has heard nothing for this long. */
+const ASK_LEADER_MS = 30_000;
 
 /** Probes start with the second repeat. A node that has answered nothing by this one is dead. */
 const FIRST_PROBED_ATTEMPT = 2;
@@ -48,6 +54,8 @@ export class Handover {
   #firstAttemptAt: number | undefined;
   #notBefore = NEVER;
   #flaps = 0;
+  #leaderHeardAt: number | undefined;
+  #leaderAskedAt = NEVER;
   /**
    * The cordoned node that took over from this one. This node either had failed or has not yet seen the
    * uncordon. In both cases, taking straight back over would make the leader flap.
@@ -74,6 +82,11 @@ export class Handover {
     this.#healthySince = undefined;
     this.#cordonedSince = undefined;
     this.#firstAttemptAt = undefined;
+    this.#leaderHeardAt = undefined;
+  }
+
+  leaderHeard(now: number): void {
+    this.#leaderHeardAt = now;
   }
 
   /** Call it when the view has changed. */
@@ -131,7 +144,7 @@ export class Handover {
     const losesPath = [...attempt.awaited.values()].some(
       (echoes) => echoes?.through.hasWorked && !echoes.direct.hasWorked,
     );
-    if (reason !== "cordon" || losesPath) this.#notBefore = now + RETRY_MS;
+    if (reason === "preferred" || losesPath) this.#notBefore = now + RETRY_MS;
     else if (now - this.#firstAttemptAt >= CORDON_WAIT_MS) return reason;
     return undefined;
   }
@@ -154,7 +167,21 @@ export class Handover {
     const hasHeld = now - this.#healthySince >= holdMs;
     const isTurn = this.#cordonedSince !== undefined && now - this.#cordonedSince >= rank * TURN_MS;
     if (isTurn && (hasHeld || this.#cordonedSuccessor === undefined)) return "cordon";
+    if (this.#isLeaderSilent(rank, now)) return "silence";
     return this.#isPreferred && hasHeld ? "preferred" : undefined;
+  }
+
+  /** A leader without an agent keeps forwarding, but follows no change of the mesh. */
+  #isLeaderSilent(rank: number, now: number): boolean {
+    const { leader, options, send } = this.#context;
+    if (options.maxSilenceMs === undefined) return false;
+    // Only the time in which this standby has been healthy, and so has been asking, counts.
+    const silentSince = Math.max(this.#leaderHeardAt ?? NEVER, this.#healthySince ?? now);
+    if (now - Math.max(silentSince, this.#leaderAskedAt) >= ASK_LEADER_MS) {
+      this.#leaderAskedAt = now;
+      send(leader, "hello");
+    }
+    return now - silentSince >= options.maxSilenceMs + rank * TURN_MS;
   }
 
   #start(now: number): Attempt {

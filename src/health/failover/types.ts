@@ -57,6 +57,8 @@ export interface FailoverOptions {
   readonly timeoutMs: number;
   /** How long the preferred gateway must be healthy before it takes back over. */
   readonly holdMs: number;
+  /** How long a leader may forward without an agent. Undefined leaves that to its check-ins. */
+  readonly maxSilenceMs?: number | undefined;
 }
 
 /** A claim as it is kept on disk. */
@@ -119,9 +121,10 @@ export interface Message {
 /**
  * - `failure`: the leader stopped forwarding.
  * - `cordon`, `preferred`: a planned handover.
+ * - `silence`: the same, from a leader whose agent no longer answers.
  * - `confirm`: this node already led, and claims so that it stays the leader and all nodes agree.
  */
-export type ClaimReason = "failure" | "cordon" | "preferred" | "confirm";
+export type ClaimReason = "failure" | "cordon" | "preferred" | "silence" | "confirm";
 
 export interface OwnClaim {
   readonly epoch: number;

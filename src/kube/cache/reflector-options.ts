@@ -33,11 +33,13 @@ export interface ReflectorOptions<T, Raw extends KubeObject = RawObject> {
    * @default false
    */
   readonly watchList?: boolean | undefined;
+  /** How long each watch lasts. @default 5 to 10 minutes */
+  readonly watchSeconds?: number | undefined;
   /**
-   * A connected watch that is silent for this long does not count as live, which detects a hung server. Set
-   * it only for a resource that changes regularly, such as Nodes with their check-ins every 30 s.
+   * A restarted server makes all its clients list again. Returns the period over which they should spread that, given
+   * the number of objects.
    */
-  readonly quietAfterMs?: number | undefined;
+  readonly relistSpreadMs?: ((objects: number) => number) | undefined;
   /**
    * The caller works without the resource, so a permission that stays missing is retried only every 5 to 10
    * minutes.
@@ -64,7 +66,7 @@ export interface Reflector<T> {
   items(): ReadonlyMap<string, T>;
   /** Whether the first list has completed. */
   readonly synced: boolean;
-  /** Whether a watch is connected and has not been silent for `quietAfterMs`. */
+  /** Whether a watch is connected. */
   readonly live: boolean;
   /** The version up to which the store has all changes. Undefined while a list is needed. */
   readonly resourceVersion: string | undefined;

@@ -242,17 +242,35 @@ describe("reflector recovery", () => {
     await reflector.stop();
   });
 
-  it("is not live after quietAfterMs of silence, until the next event", async () => {
-    const { clock, fake, reflector, settle } = createHarness({ quietAfterMs: 35_000 });
+  it("renews short watches at once, and counts each as contact", async () => {
+    const { clock, fake, reflector, settle } = createHarness({ watchSeconds: 20 });
     await sync(fake, reflector, settle, ["a"]);
     fake.watches[0]?.open();
-    await clock.advance(34_000);
-    assert.equal(reflector.live, true);
-    await clock.advance(2_000);
-    assert.equal(reflector.live, false);
-    fake.watches[0]?.send("BOOKMARK", "", "20");
-    assert.equal(reflector.live, true);
+    await clock.advance(20_000);
+    fake.watches[0]?.end();
+    await settle();
+    fake.watches[1]?.open();
+    assert.deepEqual(
+      fake.watches.map(({ options }) => options.timeoutSeconds),
+      [20, 20],
+    );
+    assert.deepEqual([reflector.lastContactAt, fake.lists.length], [clock.now(), 1]);
     await reflector.stop();
+  });
+
+  it("spreads the list after an expired watch, but no other retry", async () => {
+    const options = { random: () => 1, relistSpreadMs: (objects: number) => objects * 5_000 };
+    for (const [error, delay] of [
+      [GONE, 10_800],
+      [UNREACHABLE, 800],
+    ] as const) {
+      const { fake, reflector, retries, settle } = createHarness(options);
+      await sync(fake, reflector, settle, ["a", "b"]);
+      fake.watches[0]?.fail(error);
+      await settle();
+      assert.deepEqual(retries, [delay]);
+      await reflector.stop();
+    }
   });
 
   it("skips and reports an object whose projection throws, and keeps the others", async () => {

@@ -39,7 +39,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
   #verifyVersion = false;
   #connected = false;
   #run: { abort: AbortController; done: Promise<void> } | undefined;
-  /** Aborts the current list or watch when `reconnect` or `relist` is called. */
+  /** Aborts the current list or watch when `reconnect`, `relist` or `stop` is called. */
   #requestAbort = new AbortController();
   #mustRelist = false;
 
@@ -62,8 +62,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
   }
 
   get live(): boolean {
-    const quietAfterMs = this.#options.quietAfterMs ?? Number.POSITIVE_INFINITY;
-    return this.#connected && this.#clock.now() - (this.lastContactAt ?? 0) < quietAfterMs;
+    return this.#connected;
   }
 
   get resourceVersion(): string | undefined {
@@ -84,6 +83,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
     const run = this.#run;
     if (run === undefined) return;
     run.abort.abort();
+    this.#requestAbort.abort();
     await run.done;
     if (this.#run === run) this.#run = undefined;
   }
@@ -104,15 +104,20 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
       if (this.#mustRelist) this.#resourceVersion = undefined;
       this.#mustRelist = false;
       this.#requestAbort = new AbortController();
-      const result = await this.#listAndWatch(AbortSignal.any([signal, this.#requestAbort.signal]));
+      const result = await this.#listAndWatch(this.#requestAbort.signal);
       if (signal.aborted) return;
       if (this.#requestAbort.signal.aborted) continue;
       if (result.healthy) retries.succeeded();
       if (result.healthy && result.error === undefined) continue;
-      const retryInMs = retries.failed(result.error, this.#clock.elapsed());
+      const retryInMs = retries.failed(result.error, this.#clock.elapsed()) + this.#relistDelay(result.error);
       if (result.error !== undefined) this.#report({ kind: "failed", error: result.error, retryInMs });
       await sleep(this.#clock, retryInMs, signal).catch(() => {});
     }
+  }
+
+  #relistDelay(error: unknown): number {
+    const spreadMs = isExpired(error) ? this.#options.relistSpreadMs?.(this.#store.items.size) : undefined;
+    return spreadMs === undefined ? 0 : Math.floor(this.#random() * spreadMs);
   }
 
   /** Lists if necessary, then watches until the watch ends. Never rejects. */
@@ -197,7 +202,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
     await this.#options.client.watch(this.#options.resource, {
       ...this.#selection(),
       resourceVersion: this.#resourceVersion,
-      timeoutSeconds: this.#watchSeconds(),
+      timeoutSeconds: this.#options.watchSeconds ?? this.#watchSeconds(),
       signal,
       onOpen: () => {
         onOpen();
@@ -233,6 +238,8 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
           isInitial = false;
           this.#completeList({ seen, resourceVersion: end });
           this.#markLive();
+          // This request had the default timeout, because a short one could have cut off the list.
+          if (this.#options.watchSeconds !== undefined) this.reconnect();
         },
       });
       if (isInitial) throw new WatchListUnsupportedError("the stream ended during the initial events");

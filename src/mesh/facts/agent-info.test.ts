@@ -50,7 +50,7 @@ test("an agent withdraws a claim that no longer counts", () => {
 });
 
 test("the suffixes have the spelling and order that released agents read", () => {
-  const text = "0.1.0+level3+vouchab.c1+no-vxlan+vxlan-probes+vxlan-trial+nat+gateway7.x9+no-tunnel";
+  const text = "0.1.0+level3+pause+vouchab.c1+no-vxlan+vxlan-probes+vxlan-trial+nat+gateway7.x9+no-tunnel";
   const info = {
     version: "0.1.0",
     level: 3,
@@ -59,6 +59,7 @@ test("the suffixes have the spelling and order that released agents read", () =>
     isBehindNat: true,
     claim: { epoch: 7, locationTag: "x9" },
     hasWireGuardFailure: true,
+    offersPause: true,
   };
   assert.equal(formatAgentInfo(info), text);
   assert.deepEqual(agentInfoOf(running(A1, text)), info);

@@ -12,7 +12,7 @@ import { MAX_RECORDED_EPOCH } from "../../health/index.ts";
 import { hashText } from "../hash.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
-import { ANNOTATIONS, annotationsOf } from "./annotations.ts";
+import { ANNOTATIONS, annotationsOf, PAUSE_SUFFIX } from "./annotations.ts";
 
 /**
  * What an agent supports, for behaviour on which agents must agree. Each level includes those below it.
@@ -35,6 +35,8 @@ export interface AgentInfo {
   readonly level: number;
   /** Tags of the late nodes that this agent keeps in the mesh. See `vouching.ts`. */
   readonly vouches: readonly string[];
+  /** See `check-in-pause.ts`. */
+  readonly offersPause: boolean;
   readonly vxlan: VxlanSupport;
   readonly isBehindNat: boolean;
   readonly claim: RecordedClaim | undefined;
@@ -71,6 +73,7 @@ export function agentInfoOf(node: NodeObject): AgentInfo {
     version: /^[^+ ]*/.exec(text)?.[0] ?? "",
     level,
     vouches: /\+vouch([0-9a-z.]+)[+ ]/.exec(text)?.[1]?.split(".", MAX_VOUCHES) ?? [],
+    offersPause: offersPause(node),
     vxlan: level > 0 && text.includes("vxlan") ? parseVxlan(text) : NO_VXLAN,
     isBehindNat: level > 0 && /\+nat[+ ]/.test(text),
     claim: locationTag === undefined ? undefined : { epoch: Number(epoch), locationTag },
@@ -84,6 +87,7 @@ export function formatAgentInfo(info: OwnAgentInfo): string {
   return [
     info.version,
     level > 1 && `+level${level}`,
+    info.offersPause && "+pause",
     vouches.length > 0 && `+vouch${vouches.join(".")}`,
     vxlan.isRefused && "+no-vxlan",
     vxlan.answersProbes && "+vxlan-probes",
@@ -102,17 +106,30 @@ export function agentAnnotation(version: string, lastSeen: number): string {
   return `${version} ${lastSeen}`;
 }
 
-/** The first field of the annotation, unparsed. Undefined unless a Kilomesh agent wrote the last check-in. */
+/**
+ * The first field of the annotation, unparsed and without the kubelet's tag. Undefined unless a Kilomesh agent wrote
+ * the last check-in.
+ */
 export function announcedVersion(node: NodeObject): string | undefined {
-  const text = textOf(node);
-  const space = text.indexOf(" ");
-  const hasTwoFields = space > 0 && space < text.length - 1 && text.lastIndexOf(" ") === space;
-  const isCurrent = hasTwoFields && text.slice(space + 1) === annotationsOf(node)[ANNOTATIONS.lastSeen];
-  return isCurrent ? text.slice(0, space) : undefined;
+  return runsKilomesh(node) ? textOf(node).split(" ", 1)[0]?.replace(PAUSE_SUFFIX, "+pause") : undefined;
 }
 
 export function runsKilomesh(node: NodeObject): boolean {
-  return announcedVersion(node) !== undefined;
+  const text = textOf(node);
+  const space = text.indexOf(" ");
+  const hasTwoFields = space > 0 && space < text.length - 1 && text.lastIndexOf(" ") === space;
+  return hasTwoFields && text.slice(space + 1) === annotationsOf(node)[ANNOTATIONS.lastSeen];
+}
+
+export function offersPause(node: NodeObject): boolean {
+  return PAUSE_SUFFIX.test(textOf(node)) && runsKilomesh(node);
+}
+
+/** The Node without what a check-in changes, or a change of the kubelet's state. */
+export function withoutCheckIn(node: NodeObject): NodeObject {
+  const version = announcedVersion(node) ?? "";
+  const annotations = { ...annotationsOf(node), [ANNOTATIONS.lastSeen]: "", [AGENT_ANNOTATION]: version };
+  return { ...node, metadata: { ...node.metadata, annotations }, kubeletTag: undefined };
 }
 
 /** Cheaper than `agentInfoOf`, for code that visits every node. */

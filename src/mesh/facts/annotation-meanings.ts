@@ -77,7 +77,7 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     annotation: ANNOTATIONS.lastSeen,
     example: "1700000000",
     meaning:
-      "The time of the agent's last check-in, in Unix seconds. Updated every 30 s. After 60 s without an update, the node is stale.",
+      "The time of the agent's last check-in, in Unix seconds. Updated every 30 s. After 60 s without an update, the node is stale. It is `1` while [check-ins are paused](../operate/scale.md#pause-the-check-ins).",
   },
   {
     annotation: ANNOTATIONS.wireguardIP,
@@ -104,6 +104,6 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     annotation: AGENT_ANNOTATION,
     example: "0.1.0 1700000000",
     meaning:
-      "The version and last check-in of a Kilomesh agent. Features that Kilo lacks are enabled when every node has it. The suffix `+level3` announces the features that older Kilomesh agents lack, `+nat` that the agent has detected NAT, and `+no-vxlan` that it must not be sent VXLAN. `+vxlan-trial` means that its VXLAN link is being tested after an upgrade, and `+vxlan-probes` that it answers such tests. `+gateway` records the node's claim to lead its location, and `+vouch` lists the neighbours that have stopped checking in but answer probes. The suffix `+no-tunnel` on the version means that WireGuard does not work on the node, so another node leads its location.",
+      "The version and last check-in of a Kilomesh agent. Features that Kilo lacks are enabled when every node has it. The suffix `+level3` announces the features that older Kilomesh agents lack, `+nat` that the agent has detected NAT, and `+no-vxlan` that it must not be sent VXLAN. `+vxlan-trial` means that its VXLAN link is being tested after an upgrade, and `+vxlan-probes` that it answers such tests. `+pause` offers to pause the check-ins. `+gateway` records the node's claim to lead its location, and `+vouch` lists the neighbours that have stopped checking in but answer probes. The suffix `+no-tunnel` on the version means that WireGuard does not work on the node, so another node leads its location.",
   },
 ];

@@ -1,4 +1,5 @@
 /** The names of Node annotations, and parsers for their values. Parsers return undefined for invalid text. */
+import { PAUSE_ENDED, PAUSED } from "../../health/index.ts";
 import {
   type InterfaceAddress,
   interfaceAddress,
@@ -7,7 +8,7 @@ import {
   parsePrefix,
 } from "../../ip/index.ts";
 import { type PublicKey, parsePublicKey } from "../../wireguard/index.ts";
-import { ANNOTATION_PREFIX } from "../names.ts";
+import { AGENT_ANNOTATION, ANNOTATION_PREFIX } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 
 export const ANNOTATIONS = {
@@ -46,9 +47,16 @@ function readUnixSeconds(text: string | undefined): number {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : 0;
 }
 
-/** Unix seconds, or 0 if the node has never checked in. */
+/** The suffix of the agent's version that offers a pause of its check-ins, with the kubelet's tag once it has paused. */
+export const PAUSE_SUFFIX = /\+pause([0-9a-z]*)/;
+
+/** Unix seconds, 0 if the node has never checked in, or `PAUSED`. See `check-in-pause.ts`. */
 export function lastSeenOf(node: NodeObject | undefined): number {
-  return node === undefined ? 0 : readUnixSeconds(annotationsOf(node)[ANNOTATIONS.lastSeen]);
+  if (node === undefined) return 0;
+  const { [ANNOTATIONS.lastSeen]: text, [AGENT_ANNOTATION]: agent = "" } = annotationsOf(node);
+  const seconds = readUnixSeconds(text);
+  if (seconds !== PAUSE_ENDED || node.kubeletTag === undefined) return seconds;
+  return PAUSE_SUFFIX.exec(agent)?.[1] === node.kubeletTag ? PAUSED : seconds;
 }
 
 /** Whole seconds, 0..65535. */

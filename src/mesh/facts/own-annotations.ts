@@ -1,11 +1,20 @@
 /** Computes the annotations that an agent writes to its own Node. */
+import { PAUSE_ENDED, PAUSED } from "../../health/index.ts";
 import { type InterfaceAddress, isLocal, parseInterfaceAddress } from "../../ip/index.ts";
 import { type Endpoint, formatEndpoint, parseEndpoint, socketEndpoint } from "../../wireguard/index.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 import { agentAnnotation, announcedVersion } from "./agent-info.ts";
-import { ANNOTATIONS, annotationsOf, type Granularity, isNoneValue, readBareAddress } from "./annotations.ts";
+import {
+  ANNOTATIONS,
+  annotationsOf,
+  type Granularity,
+  isNoneValue,
+  lastSeenOf,
+  PAUSE_SUFFIX,
+  readBareAddress,
+} from "./annotations.ts";
 import type { DiscoveredAddresses } from "./discover-addresses.ts";
 import { type DiscoveredEndpoint, formatDiscoveredEndpoints } from "./discovered-endpoints.ts";
 
@@ -40,6 +49,8 @@ export interface CheckIn {
   readonly now: number;
   /** See `formatAgentInfo`. */
   readonly version: string;
+  /** The kubelet's tag, if check-ins may pause. */
+  readonly pauseTag?: string | undefined;
 }
 
 /** Annotations to set, by name. */
@@ -47,7 +58,8 @@ export type AnnotationPatch = Readonly<Record<string, string>>;
 
 /**
  * Returns the changed annotations plus a check-in, or undefined if nothing changed. An outdated check-in does
- * not count as a change, but a missing agent annotation or another version does.
+ * not count as a change, but a missing agent annotation or another version does. So does a pause that has ended
+ * or must end. A pause begins only with a periodic check-in, so that the agents do not all write at once.
  */
 export function ownAnnotationPatch(
   node: NodeObject,
@@ -56,13 +68,24 @@ export function ownAnnotationPatch(
 ): AnnotationPatch | undefined {
   const annotations = annotationsOf(node);
   const changed = Object.entries(formatAnnotations(own)).filter(([name, text]) => annotations[name] !== text);
-  if (changed.length === 0 && announcedVersion(node) === checkIn.version) return undefined;
-  return { ...Object.fromEntries(changed), ...checkInPatch(checkIn) };
+  const lastSeen = lastSeenOf(node);
+  const hasPaused = lastSeen === PAUSED || lastSeen === PAUSE_ENDED;
+  const isCurrent = announcedVersion(node) === checkIn.version && (!hasPaused || staysPaused(node, checkIn));
+  if (changed.length === 0 && isCurrent) return undefined;
+  const pauseTag = hasPaused ? checkIn.pauseTag : undefined;
+  return { ...Object.fromEntries(changed), ...checkInPatch({ ...checkIn, pauseTag }) };
 }
 
 /** The patch for a periodic check-in. */
-export function checkInPatch({ now, version }: CheckIn): AnnotationPatch {
-  return { [ANNOTATIONS.lastSeen]: String(now), [AGENT_ANNOTATION]: agentAnnotation(version, now) };
+export function checkInPatch({ now, version, pauseTag }: CheckIn): AnnotationPatch {
+  const lastSeen = pauseTag === undefined ? now : PAUSE_ENDED;
+  const tagged = version.replace(PAUSE_SUFFIX, `+pause${pauseTag ?? ""}`);
+  return { [ANNOTATIONS.lastSeen]: String(lastSeen), [AGENT_ANNOTATION]: agentAnnotation(tagged, lastSeen) };
+}
+
+/** Whether the Node needs no periodic check-in. */
+export function staysPaused(node: NodeObject, { pauseTag }: Pick<CheckIn, "pauseTag">): boolean {
+  return pauseTag !== undefined && lastSeenOf(node) === PAUSED;
 }
 
 /**

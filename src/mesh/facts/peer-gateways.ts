@@ -10,6 +10,8 @@ export const PEER_ANNOTATIONS = {
   segment: "kilomesh.io/segment",
   /** On the ClusterMesh Peer of a standby: its probe address. */
   probeAddress: "kilomesh.io/probe-address",
+  /** On a ClusterMesh Peer: its controller does not need this cluster's agents to check in. */
+  checkIns: "kilomesh.io/check-ins",
 } as const;
 
 /** One for each location of the largest supported mesh. So many of the longest names fit into an object. */

@@ -1,5 +1,5 @@
 /** Decides which nodes and Peers are ready to be in the mesh, and explains why the others are not. */
-import { MAX_LATE_MINUTES, STALE_AFTER_SECONDS } from "../../health/index.ts";
+import { MAX_LATE_MINUTES, PAUSE_ENDED, STALE_AFTER_SECONDS } from "../../health/index.ts";
 import { nodeProblem, type Problem, peerProblem } from "../problems.ts";
 import { ANNOTATIONS } from "./annotations.ts";
 import type { NodeFacts } from "./node.ts";
@@ -28,22 +28,15 @@ export function whyNotReady(node: NodeFacts, isAlive: boolean): Problem | undefi
       `no usable endpoint in annotation ${ANNOTATIONS.endpoint}`,
     );
   }
-  if (!isAlive) {
-    // Use a time instead of an age, so that the message stays the same while the problem lasts.
-    const when = node.lastSeen === 0 ? "never" : formatTime(node.lastSeen);
-    return nodeProblem(
-      name,
-      "node-stale",
-      `last check-in (${ANNOTATIONS.lastSeen}): ${when}; the limit is ${STALE_AFTER_SECONDS} s`,
-    );
-  }
+  if (!isAlive)
+    return nodeProblem(name, "node-stale", `${lastCheckIn(node)}; the limit is ${STALE_AFTER_SECONDS} s`);
   return undefined;
 }
 
 /** For a stale node that a neighbour vouches for. */
-export function lateProblem({ name, lastSeen }: NodeFacts): Problem {
-  const message = `last check-in (${ANNOTATIONS.lastSeen}): ${formatTime(lastSeen)}; the node answers probes, so it stays in the mesh for up to ${MAX_LATE_MINUTES} minutes`;
-  return nodeProblem(name, "node-late", message);
+export function lateProblem(node: NodeFacts): Problem {
+  const message = `${lastCheckIn(node)}; the node answers probes, so it stays in the mesh for up to ${MAX_LATE_MINUTES} minutes`;
+  return nodeProblem(node.name, "node-late", message);
 }
 
 /** Returns the first reason to exclude the Peer, or undefined if it is ready. */
@@ -76,6 +69,13 @@ export function whyPeerNotReady(peer: PeerFacts): Problem | undefined {
 
 export function isReadyPeer(peer: PeerFacts): peer is ReadyPeer {
   return whyPeerNotReady(peer) === undefined;
+}
+
+/** Gives a time instead of an age, so that the message stays the same while the problem lasts. */
+function lastCheckIn({ lastSeen }: NodeFacts): string {
+  if (lastSeen === PAUSE_ENDED)
+    return "its kubelet went silent or changed its state, and its agent has not checked in since";
+  return `last check-in (${ANNOTATIONS.lastSeen}): ${lastSeen === 0 ? "never" : formatTime(lastSeen)}`;
 }
 
 /** Formats Unix seconds as RFC 3339 in UTC. */

@@ -1,11 +1,10 @@
 /** Reduces the planner's input to what affects the plan, so that two inputs can be compared cheaply. */
 import { evaluateLiveness, findClockSkew } from "../../health/index.ts";
 import { type Address, isLocal } from "../../ip/index.ts";
-import { announcedVersion } from "../facts/agent-info.ts";
-import { ANNOTATIONS, annotationsOf, lastSeenOf } from "../facts/annotations.ts";
+import { withoutCheckIn } from "../facts/agent-info.ts";
+import { lastSeenOf } from "../facts/annotations.ts";
 import { meshMode } from "../facts/mode.ts";
 import { checkInTiming } from "../kilo-compatibility.ts";
-import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
 import type { PathMtu, PlanInput } from "../options.ts";
 import { mapInSteps, type Steps } from "../steps.ts";
@@ -70,10 +69,7 @@ export class Lookups {
 
 /** Does not change when the node checks in. */
 export function nodeText(node: NodeObject): string {
-  const annotations = annotationsOf(node);
-  const version = announcedVersion(node);
-  const stable = { ...annotations, [ANNOTATIONS.lastSeen]: undefined, [AGENT_ANNOTATION]: version };
-  return JSON.stringify({ ...node, metadata: { ...node.metadata, annotations: stable } });
+  return JSON.stringify(withoutCheckIn(node));
 }
 
 /** Leaves out what a write to the Peer's status changes. */

@@ -11,6 +11,7 @@ import {
   recordedClaim,
 } from "../facts/agent-info.ts";
 import { ANNOTATIONS, annotationsOf, locationOf } from "../facts/annotations.ts";
+import { mayPause } from "../facts/check-in-pause.ts";
 import type { DiscoveredAddresses } from "../facts/discover-addresses.ts";
 import { readDiscoveredEndpoints } from "../facts/discovered-endpoints.ts";
 import { meshMode } from "../facts/mode.ts";
@@ -48,6 +49,8 @@ export interface AgentPlan {
   readonly patch: AnnotationPatch | undefined;
   /** The version to check in with. */
   readonly version: string;
+  /** See `CheckIn`. */
+  readonly pauseTag?: string | undefined;
 }
 
 export function* planAgent(input: PlanInput, self: AgentSelf, planner = planMember): Steps<AgentPlan> {
@@ -89,7 +92,14 @@ export function* planAgent(input: PlanInput, self: AgentSelf, planner = planMemb
   const desired = { ...announced, publicKey: keyAnnotation, wireguardIP, discoveredEndpoints };
   const epoch = plan.topology.hasFailover ? Math.max(recorded, input.claims?.get(input.hostname) ?? 0) : 0;
   const version = versionFor(plan.ready ? detectsNat(plan.topology, input.own) : previous.isBehindNat, epoch);
-  return { plan, patch: ownAnnotationPatch(own, desired, { ...checkIn, version }), version };
+  const pauseTag =
+    self.agent.offersPause && mayPause(checkedIn.nodes, input.peers) ? own.kubeletTag : undefined;
+  return {
+    plan,
+    patch: ownAnnotationPatch(own, desired, { ...checkIn, version, pauseTag }),
+    version,
+    pauseTag,
+  };
 }
 
 /** The desired annotations before planning. Those that depend on the plan keep their current values. */

@@ -1,6 +1,7 @@
 /**
  * Assigns a tunnel address to each segment. A segment's position is the offset of its address in the subnet.
  */
+import { PAUSED } from "../../health/index.ts";
 import {
   type Address,
   addressAt,
@@ -161,7 +162,8 @@ function* freePositions(
  * does not, the next check-in of the winner ends this exemption.
  */
 function isStartupRace(loser: NodeFacts, winner: NodeFacts): boolean {
-  return loser.level >= 2 && Math.abs(loser.lastSeen - winner.lastSeen) <= STARTUP_RACE_SECONDS;
+  if (loser.level < 2 || loser.lastSeen === PAUSED) return false;
+  return Math.abs(loser.lastSeen - winner.lastSeen) <= STARTUP_RACE_SECONDS;
 }
 
 const STARTUP_RACE_SECONDS = 10;

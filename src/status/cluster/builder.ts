@@ -6,10 +6,12 @@ import {
   isStandbyPeer,
   type NodeFacts,
   type NodeObject,
+  offersPause,
   type PeerObject,
   type PlanInput,
   type ProblemReason,
   parseNode,
+  pauseObstacles,
   peerFacts,
   resolveMesh,
   runsKilomesh,
@@ -195,6 +197,7 @@ export class ClusterStatusBuilder {
       mesh: { granularity, subnet: subnet.text, mode },
       selection: this.#selection,
       ...(this.#failoverBlockedBy.length > 0 && { failoverBlockedBy: this.#failoverBlockedBy }),
+      ...checkInsOf(this.#input),
       summary: { agents: countAgents(nodes), tunnels: tunnels.total },
       locations: locationsOf(nodes, this.#topology.segments),
       nodes,
@@ -334,4 +337,8 @@ function locationsOf(nodes: readonly NodeSummary[], segments: readonly Segment[]
       ...(standbys.has(name) && { standbys: standbys.get(name) }),
       agents: countAgents(located),
     }));
+}
+
+function checkInsOf({ nodes, peers }: PlanInput): Pick<ClusterStatus, "checkInsNeededBy"> {
+  return nodes.some(offersPause) ? { checkInsNeededBy: pauseObstacles(nodes, peers) } : {};
 }

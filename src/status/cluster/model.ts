@@ -2,7 +2,7 @@
  * The status of a whole cluster, as `kgctl status -o json` prints it. Every state is already decided, so that
  * a renderer needs no rules. An absent number is unknown, never zero.
  */
-import type { Granularity, Mode } from "../../mesh/index.ts";
+import type { Granularity, Mode, PauseObstacles } from "../../mesh/index.ts";
 import type { ReportedPath } from "../broken-paths.ts";
 import type { FailoverProblem, LeaderChange } from "../failover-status.ts";
 import type { UnknownReason } from "./agent-reply.ts";
@@ -22,6 +22,8 @@ export interface ClusterStatus {
   readonly selection?: Selection | undefined;
   /** The nodes whose agents keep failover off in the whole mesh. Absent if there are none. */
   readonly failoverBlockedBy?: readonly string[] | undefined;
+  /** What keeps the agents from pausing their check-ins. Absent unless one of them offers to. */
+  readonly checkInsNeededBy?: PauseObstacles | undefined;
   readonly summary: { readonly agents: AgentCounts; readonly tunnels: TunnelCounts };
   /** All lists are sorted by name. */
   readonly locations: readonly LocationSummary[];

@@ -61,6 +61,10 @@ export async function upgrade(cluster: RealCluster, ...values: readonly string[]
   await helm(cluster, NAMESPACE, ...args, ...WAIT, ...settings([...IMAGE, ...values]));
 }
 
+export async function rollBack(cluster: RealCluster): Promise<void> {
+  await helm(cluster, NAMESPACE, "rollback", RELEASE, ...WAIT);
+}
+
 /** Installs the chart beside Kilo. @param values the file that `kgctl migrate check` printed */
 export function installForMigration(cluster: RealCluster, values: string): Promise<void> {
   return installChart(cluster, `${CHARTS}/kilomesh`, [`--values=${values}`, "--set=migration.enabled=true"]);

@@ -20,6 +20,24 @@ function failAndReturn(mesh: Simulation, then: () => void = () => {}): number {
   return waited;
 }
 
+describe("a leader that forwards without an agent", () => {
+  it("is replaced after the limit, if check-ins do not take care of that", () => {
+    for (const [maxSilenceMs, expected] of [
+      [120_000, ["a2 silence"]],
+      [undefined, []],
+    ] as const) {
+      const mesh = settled({ sizes: [4, 2, 1], options: { maxSilenceMs } });
+      mesh.run(130_000);
+      mesh.set("a1", { isPaused: true });
+      mesh.run(80_000);
+      assert.deepEqual(mesh.takeovers, []);
+      mesh.run(70_000);
+      assert.deepEqual(mesh.takeovers, expected);
+      assert.ok(mesh.connects("a4", "b2"));
+    }
+  });
+});
+
 describe("a cordoned leader", () => {
   it("hands over at once, with an outage of one message", () => {
     const mesh = settled({ sizes: [4, 2, 1] });

@@ -82,9 +82,19 @@ describe("the chart's modes", () => {
     );
   });
 
+  it("agents check in unless that is turned off, which a migration refuses", () => {
+    assert.equal(agent({}).options.checkIns, true);
+    assert.equal(agent({ "agent.checkIns": false }).options.checkIns, false);
+    assert.throws(
+      () => agent({ "agent.checkIns": false, "migration.enabled": true }),
+      /Kilo needs check-ins/,
+    );
+  });
+
   it("renders the same without the values that chart 0.1.0 lacks, as under --reuse-values", () => {
     const added = [
       "agent.probePaths",
+      "agent.checkIns",
       "failover",
       "iptables",
       "migration",

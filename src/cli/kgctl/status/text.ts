@@ -59,7 +59,15 @@ function overview(status: ClusterStatus, options: TextOptions): string[] {
     `Tunnels:  ${countsText(summary.tunnels, options)}`,
     ...(brokenPaths.length > 0 ? [`Paths:    ${brokenPaths.length} ${stateText("broken", options)}`] : []),
     ...(failoverBlockedBy ? [`Failover: off, because of the agents on ${names(failoverBlockedBy)}`] : []),
+    ...(status.checkInsNeededBy ? [`Liveness: ${checkInsText(status.checkInsNeededBy)}`] : []),
   ];
+}
+
+function checkInsText({ nodes, meshes }: NonNullable<ClusterStatus["checkInsNeededBy"]>): string {
+  if (nodes.length > 0) return `check-ins continue, because of the agents on ${names(nodes)}`;
+  if (meshes.length > 0)
+    return `check-ins continue, because of the controller of ClusterMesh ${names(meshes)}`;
+  return "from the kubelets' heartbeats, without check-ins";
 }
 
 function locationTable({ locations }: ClusterStatus, options: TextOptions): string[] {

@@ -18,6 +18,7 @@ import {
   annotationsOf,
   FAILOVER_LEVEL,
   type NodeObject,
+  offersPause,
 } from "../../../mesh/index.ts";
 import {
   formatEndpoint,
@@ -42,6 +43,8 @@ export interface TargetSummary extends TargetRestrictions {
   readonly hasFailover: boolean;
   /** Whether it may have standbys, which probe the segments of other clusters. */
   readonly needsWitnesses: boolean;
+  /** Whether any of its agents would pause its check-ins, and so needs the controller's consent. */
+  readonly offersPause: boolean;
   /** Host prefixes of its nodes and its API server. */
   readonly hosts: ReadonlySet<string>;
   /** The pod CIDRs of its nodes, merged. */
@@ -65,6 +68,7 @@ interface TargetNode {
   readonly hasEndpoint: boolean;
   readonly hasFailover: boolean;
   readonly sharesLeader: boolean;
+  readonly offersPause: boolean;
 }
 
 export function parseTargetNode(node: NodeObject): TargetNode {
@@ -85,6 +89,7 @@ export function parseTargetNode(node: NodeObject): TargetNode {
       typeof endpoints !== "string" && (!isRoaming(endpoints) || endpoints.announced !== undefined),
     hasFailover: agentLevel(node) >= FAILOVER_LEVEL,
     sharesLeader: annotations[ANNOTATIONS.granularity] === "location",
+    offersPause: offersPause(node),
   };
 }
 
@@ -102,6 +107,7 @@ export function summarizeTarget(
     ...restrictions,
     hasFailover,
     needsWitnesses: hasFailover && agents.filter(({ sharesLeader }) => sharesLeader).length > 1,
+    offersPause: agents.some((node) => node.offersPause),
     families: preferredFamilies(nodes),
     hosts: new Set(hosts.keys()),
     pods,

@@ -9,6 +9,7 @@ import {
   type Prefix,
   parseInterfaceAddress,
   parsePrefix,
+  trimmed,
 } from "../../../ip/index.ts";
 import {
   ANNOTATIONS,
@@ -56,7 +57,7 @@ export function parseSourceNode(node: NodeObject, member: Member, mode: Mode): S
     facts,
     podProblem: allowedPods.length > 0 ? undefined : podProblem(name, texts[0], member),
     key: facts.publicKey ?? keyProblem(name, node),
-    pods: allowedPods,
+    pods: trimmed(allowedPods),
     hosts: hostPrefixes(node, facts),
     tunnel: tunnelAddress(name, node, member),
     endpoints: validEndpoints(name, node, member),

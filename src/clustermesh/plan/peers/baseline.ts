@@ -23,7 +23,7 @@ import type { ExportedSegment } from "../export/leaders.ts";
 import { isEqual, reuseIfEqual } from "../memoize.ts";
 import type { DesiredPeer, PairPlan, Problem } from "../model.ts";
 import type { Member } from "../spec/parse.ts";
-import { type PeerFields, peerName, peerText } from "./manifest.ts";
+import { desiredPeerText, type PeerFields, peerName } from "./manifest.ts";
 
 /**
  * The minimum keepalive for roaming nodes, in seconds. NAT mappings may expire after 30 s, and Kilo's agents
@@ -50,6 +50,7 @@ export interface Audience {
   readonly takesStandbys: boolean;
   /** Whether Peers name their segment's tunnel address, for the target's standbys to probe. */
   readonly takesWitnesses: boolean;
+  readonly offersPause: boolean;
 }
 
 interface BaselineInput {
@@ -310,7 +311,7 @@ function buildPeer(
   const name = peerName(mesh.name, member.name, node);
   const allowedIPs = prefixes.map(({ text }) => text);
   const needsKeepalive = endpoint === undefined || isRoaming(endpoints);
-  const text = peerText({
+  const text = desiredPeerText({
     name,
     mesh: mesh.name,
     source: member.name,
@@ -320,6 +321,7 @@ function buildPeer(
         ? (standbyOf?.tunnel ?? tunnel).base.text
         : undefined,
       [PEER_ANNOTATIONS.probeAddress]: standbyOf && tunnel.base.text,
+      [PEER_ANNOTATIONS.checkIns]: audience.offersPause ? "optional" : undefined,
     },
     allowedIPs,
     endpoint: endpoint && endpointFields(endpoint),

@@ -128,18 +128,24 @@ export function repairPatch(text: string): unknown {
 }
 
 /**
- * A Peer that names gateways lists its first allowed IP twice, which agents ignore. Older controllers compare only
- * labels and the spec. The repetition makes them apply the Peer again after a rollback, which removes the annotation.
+ * Lists the first allowed IP once more for each annotation that must not outlive this controller. Agents ignore that.
+ * Older controllers do not compare annotations that they do not know, but the repetition makes them apply the Peer again
+ * after a rollback, which removes them.
  */
+export function desiredPeerText(fields: PeerFields): string {
+  const unique = [...new Set(fields.allowedIPs)].sort();
+  const repeated = [PEER_ANNOTATIONS.gateways, PEER_ANNOTATIONS.checkIns].flatMap((name) =>
+    fields.annotations?.[name] === undefined ? [] : unique.slice(0, 1),
+  );
+  return peerText({ ...fields, allowedIPs: [...repeated, ...unique] });
+}
+
 export function withAnnotations(
   text: string,
   change: (annotations: Annotations | undefined) => Annotations,
 ): string {
   const fields = managedFields(JSON.parse(text) as PeerManifest);
-  const annotations = change(fields.annotations);
-  const unique = [...new Set(fields.allowedIPs)];
-  const repeated = annotations[PEER_ANNOTATIONS.gateways] === undefined ? [] : unique.slice(0, 1);
-  return peerText({ ...fields, annotations, allowedIPs: [...repeated, ...unique] });
+  return desiredPeerText({ ...fields, annotations: change(fields.annotations) });
 }
 
 /** Replaces the allowed IPs and the owner label in a Peer's text. */

@@ -1,5 +1,5 @@
 /** Identifies meshes and clusters, and detects a kubeconfig that points to the wrong cluster. */
-import { containsPrefix, type Prefix, parsePrefix } from "../../../ip/index.ts";
+import { containsPrefix, type Prefix, parsePrefix, trimmed } from "../../../ip/index.ts";
 import type { NodeObject } from "../../../mesh/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../../api/types.ts";
 import type { ClusterId, MeshId } from "../model.ts";
@@ -44,5 +44,5 @@ export function isIdentityMismatch(networks: readonly Prefix[], nodes: readonly 
 /** Reads both `podCIDR` and `podCIDRs`. */
 export function podCIDRsOf({ spec }: NodeObject): Prefix[] {
   const texts = new Set([...(spec?.podCIDRs ?? []), spec?.podCIDR ?? ""]);
-  return [...texts].flatMap((text) => parsePrefix(text) ?? []);
+  return trimmed([...texts].flatMap((text) => parsePrefix(text) ?? []));
 }

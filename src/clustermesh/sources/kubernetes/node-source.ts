@@ -130,8 +130,9 @@ export class NodeSource implements ClusterSource {
   }
 
   #project(raw: RawObject): NodeObject {
-    const node = truncateNode(projectWithoutTopology(raw));
-    const checkIn = { name: raw.metadata.name, lastSeen: lastSeenOf(node) };
+    const { kubeletTag, ...whole } = projectWithoutTopology(raw);
+    const node = truncateNode(whole);
+    const checkIn = { name: raw.metadata.name, lastSeen: lastSeenOf({ ...node, kubeletTag }) };
     this.#liveness.record(checkIn, this.#clock.elapsed(), this.#clock.now());
     const labels = Object.entries(raw.metadata.labels ?? {}).filter(([name]) =>
       this.#topologyLabels.has(name),

@@ -14,7 +14,7 @@ import {
   startClusterEnds,
   waitUntilSettled,
 } from "../../../../src/lab/index.ts";
-import { PEER_ANNOTATIONS } from "../../../../src/mesh/index.ts";
+import { ANNOTATIONS, PEER_ANNOTATIONS } from "../../../../src/mesh/index.ts";
 import { eventually, PEERS, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
 import {
   assertExtends,
@@ -110,6 +110,35 @@ describe("a ClusterMesh created by a release", () => {
       for (const client of [RELEASED, CURRENT]) await kgctl(client, "status");
     });
   }
+
+  test("agents pause their check-ins under the current controller, and resume without loss after its rollback", async () => {
+    const untilPaused = (expected: boolean) =>
+      eventually(`paused is ${expected}`, async () => {
+        const { items } = await lab.cluster("two").controlPlane.objects();
+        const nodes = items.filter(({ kind }) => kind === "Node");
+        return nodes.every(
+          ({ metadata }) => (Object(metadata.annotations)[ANNOTATIONS.lastSeen] === "1") === expected,
+        );
+      });
+    const flags = lab.cluster("two").nodes.map(({ kgOptions }) => kgOptions);
+    await assertNoLoss(lab, async () => {
+      await replaceController(CURRENT);
+      for (const node of lab.cluster("two").nodes) {
+        await node.stopKg();
+        await node.startKg({
+          ...node.kgOptions,
+          flags: [...(node.kgOptions.flags ?? []), "--check-ins=false"],
+        });
+      }
+      await untilPaused(true);
+      await replaceController(RELEASED);
+      await untilPaused(false);
+    });
+    for (const [index, node] of lab.cluster("two").nodes.entries()) {
+      await node.stopKg();
+      await node.startKg(flags[index]);
+    }
+  });
 
   test("the current controller connects released agents in one cluster to current agents in the other", async () => {
     await replaceController(CURRENT);
