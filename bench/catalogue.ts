@@ -1,6 +1,7 @@
 import { reconcile, start, userspace } from "./agent/costs.ts";
 import { overhead, rest } from "./agent/rest.ts";
 import { leaderSwitch } from "./agent/switch/leader-switch.ts";
+import { apiLoad } from "./api-load/api-load.ts";
 import { realCluster } from "./cluster.ts";
 import { controller } from "./clustermesh/controller.ts";
 import { joinedFailover } from "./clustermesh/failover.ts";
@@ -40,7 +41,6 @@ const NETWORK: readonly Benchmark[] = [
   apiRestart,
   realCluster,
   joined,
-  controller,
   peerWrites,
   demo,
   clustersDemo,
@@ -58,11 +58,13 @@ const MESHMESH: readonly Benchmark[] = [simulation, processes];
 export const RECORDINGS = [
   { group: "agent", file: "bench/agent/results.json", benchmarks: AGENT },
   { group: "overhead", file: "bench/agent/overhead/results.json", benchmarks: [overhead] },
+  { group: "api-load", file: "bench/api-load/results.json", benchmarks: [apiLoad] },
   { group: "switch", file: "bench/agent/switch/results.json", benchmarks: [leaderSwitch] },
   { group: "failover", file: "bench/mesh/failover/results.json", benchmarks: [failover] },
   { group: "joined-failover", file: "bench/clustermesh/failover/results.json", benchmarks: [joinedFailover] },
   { group: "tunnels", file: "bench/traffic/results.json", benchmarks: TUNNELS },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
+  { group: "controller", file: "bench/clustermesh/results.json", benchmarks: [controller] },
   { group: "services", file: "bench/clustermesh/services/results.json", benchmarks: SERVICES },
   { group: "meshmesh", file: "bench/meshmesh/results.json", benchmarks: MESHMESH },
   { group: "dashboard", file: "bench/dashboard/results.json", benchmarks: [dashboard] },

@@ -12,6 +12,7 @@ import { serveFleet } from "./agent/api-server.ts";
 import { serveAgents } from "./agent/fake-agents.ts";
 import { serveDevice } from "./agent/fake-device.ts";
 import { FLEET_AGENTS, FLEET_DEVICE, FLEET_SERVER } from "./agent/fleet.ts";
+import { SIMULATED_AGENTS, simulateAgents } from "./api-load/simulated-agents.ts";
 import { BENCHMARKS, GROUPS, RECORDINGS } from "./catalogue.ts";
 import { serveSimulatedCluster } from "./dashboard/cluster.ts";
 import { figureLine, judge, type Result, sum } from "./harness.ts";
@@ -88,6 +89,7 @@ const [first, file = ""] = process.argv.slice(2);
 if (first === FLEET_DEVICE) serveDevice(file);
 else if (first === FLEET_AGENTS) serveAgents(JSON.parse(readFileSync(file, "utf8")));
 else if (first === FLEET_SERVER) serveFleet(JSON.parse(readFileSync(file, "utf8")));
+else if (first === SIMULATED_AGENTS) void simulateAgents(JSON.parse(readFileSync(file, "utf8")));
 else if (first === "simulate") serveSimulatedCluster(file);
 else
   main(process.argv.slice(2)).then((exitCode) => {

@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import { PEER_CRD } from "../../src/api/index.ts";
 import { type ApiServer, type JsonMap, startApiServer } from "../../src/lab/control-plane/fake/index.ts";
-import { checkIn, type FleetOptions, fleetNodes, nameOf } from "./nodes.ts";
+import { checkIn, type FleetOptions, fleetNodes, nameOf, STATUS_SECONDS } from "./nodes.ts";
 
 export interface FleetServerSettings extends FleetOptions {
   readonly address: string;
@@ -35,10 +35,14 @@ export async function serveFleet(settings: FleetServerSettings): Promise<void> {
   const checkIns = new CheckIns(settings.nodes - 1, (index) =>
     annotate(server, nameOf(index + 1), checkIn(Math.floor(Date.now() / 1000))),
   );
+  const kubelets = new CheckIns(settings.nodes, (index) =>
+    annotate(server, nameOf(index), { "bench/heartbeat": String(Date.now()) }),
+  );
   const control = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? "", "http://control");
     const { node, name = "", text = "", seconds } = Object.fromEntries(searchParams);
     if (pathname === "/check-ins") checkIns.every(Number(seconds));
+    if (pathname === "/kubelets") kubelets.every(STATUS_SECONDS);
     if (pathname === "/check-in-all") checkIns.all();
     if (pathname === "/check-in")
       annotate(server, nameOf(Number(node)), checkIn(Math.floor(Date.now() / 1000), text));

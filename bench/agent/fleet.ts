@@ -20,6 +20,8 @@ export interface FleetSetting {
   readonly device?: "wireguard-go";
   /** Of the measured node, with granularity `location`. @default "leader" */
   readonly role?: "leader" | "standby";
+  /** Whether all agents run with `--check-ins=false`. */
+  readonly isPaused?: boolean;
   /** The built checkout whose agent is measured. @default this one */
   readonly checkout?: string;
 }
@@ -148,6 +150,7 @@ export class Fleet {
     const { granularity, checkout = process.cwd() } = this.setting;
     const flags = [`--kubeconfig=${this.#kubeconfig}`, `--hostname=${OWN_NODE}`, "--wireguard=userspace"];
     const mesh = ["--encapsulate=never", `--mesh-granularity=${granularity}`];
+    if (this.setting.isPaused) flags.push("--check-ins=false");
     const command = [join(checkout, "bin/kg"), ...flags, ...mesh];
     this.#kg = await this.host.startDaemon("kg", command);
     return this.#kg;
@@ -246,6 +249,11 @@ export class Fleet {
   /** Makes every other node check in once in `seconds`. */
   async checkIns(seconds: number): Promise<void> {
     await this.#command(`/check-ins?seconds=${seconds}`);
+  }
+
+  /** Starts the kubelets' updates, which change nothing that the agent reads. */
+  async startKubelets(): Promise<void> {
+    await this.#command("/kubelets");
   }
 
   /** Makes all other nodes check in now. */

@@ -1,7 +1,7 @@
 /** Node objects of realistic size. The agent uses only a tenth of their content. */
 import type { JsonMap } from "../../src/lab/control-plane/fake/index.ts";
 import { publicKeyOf } from "../../src/linux/index.ts";
-import type { Granularity } from "../../src/mesh/index.ts";
+import { type Granularity, kubeletTagOf } from "../../src/mesh/index.ts";
 import { SecretKey } from "../../src/wireguard/index.ts";
 
 export const NODES_PER_LOCATION = 5;
@@ -15,11 +15,19 @@ const IMAGES = 50;
 /** The size of managedFields when the kubelet, the controller manager and three agents write a Node. */
 const MANAGED_FIELDS_BYTES = 3_300;
 
+/** An annotation that takes their place, because the embedded API server does not keep them. */
+export const MANAGED_FIELDS = "bench/managed-fields";
+
+/** A kubelet's default `nodeStatusReportFrequency`. */
+export const STATUS_SECONDS = 300;
+
 export interface FleetOptions {
   readonly nodes: number;
   readonly granularity: Granularity;
   /** The time of the last check-in, in Unix seconds. */
   readonly now: number;
+  /** Whether the agents have paused their check-ins. */
+  readonly isPaused?: boolean | undefined;
 }
 
 /** The first node is the measured one, and has no agent annotations yet. */
@@ -57,10 +65,17 @@ export interface NodeIdentity {
 
 export function fleetNode({ index, name, location, internal }: NodeIdentity, options: FleetOptions): JsonMap {
   const podCIDR = `10.${64 + (index >> 8)}.${index & 255}.0/24`;
+  const bootID = `${hex(index, 8)}-6c3b-4b1a-9f5e-2f0a4c1d7b93`;
+  const { kubeletTag } = kubeletTagOf({ conditions: CONDITIONS, nodeInfo: { bootID } });
+  const pause = options.isPaused && index > 0 && checkIn(1, `${AGENT_VERSION}+pause${kubeletTag}`);
   return {
     apiVersion: "v1",
     kind: "Node",
-    metadata: { name, labels: labels(name, location), annotations: annotations(index, internal, options) },
+    metadata: {
+      name,
+      labels: labels(name, location),
+      annotations: { ...annotations(index, internal, options), ...pause },
+    },
     spec: { podCIDR, podCIDRs: [podCIDR], providerID: `aws:///eu-west-1a/i-${hex(index, 17)}` },
     status: {
       addresses: [
@@ -75,7 +90,7 @@ export function fleetNode({ index, name, location, internal }: NodeIdentity, opt
       images: images(index),
       nodeInfo: {
         architecture: "amd64",
-        bootID: `${hex(index, 8)}-6c3b-4b1a-9f5e-2f0a4c1d7b93`,
+        bootID,
         containerRuntimeVersion: "containerd://2.1.4",
         kernelVersion: "6.12.41-cloud-amd64",
         kubeProxyVersion: "",
@@ -114,8 +129,7 @@ function annotations(index: number, internal: string, { granularity, now }: Flee
     "csi.volume.kubernetes.io/nodeid": `{"ebs.csi.aws.com":"i-${hex(index, 17)}"}`,
     "node.alpha.kubernetes.io/ttl": "0",
     "volumes.kubernetes.io/controller-managed-attach-detach": "true",
-    // The embedded API server does not keep managedFields.
-    "bench/managed-fields": "f:".repeat(MANAGED_FIELDS_BYTES / 2),
+    [MANAGED_FIELDS]: "f:".repeat(MANAGED_FIELDS_BYTES / 2),
   };
   if (index === 0) return kubelets;
   return {
@@ -138,7 +152,7 @@ export function keysOf(index: number) {
 }
 
 /** About 6 kB. */
-function images(index: number): JsonMap[] {
+export function images(index: number): JsonMap[] {
   return Array.from({ length: IMAGES }, (_, number) => {
     const repository = `registry.example.com/team-${number % 7}/service-${number}`;
     const digest = `${repository}@sha256:${hex(index * IMAGES + number, 64)}`;

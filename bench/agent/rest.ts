@@ -1,6 +1,7 @@
-/** What an idle agent costs: CPU, memory and pauses, also in comparison with release 36eba79. */
+/** What an idle agent costs: CPU, memory and pauses, also in comparison with release 6704dade. */
 import { execFileSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { NODES_PER_RESYNC_PERIOD } from "../../src/agent/agent.ts";
 import { type Benchmark, each, type Figure, median, megabytes, quantity, repeat, using } from "../harness.ts";
 import { Fleet, type FleetSetting } from "./fleet.ts";
 import { echoCounts } from "./responders.ts";
@@ -11,7 +12,12 @@ const PERIOD = 30;
 /** A new leader claims its location after 10 s, and the device is polled closely at first. */
 const WARM_UP_MS = 20_000;
 
-const ROLES = ["leader", "standby"] as const;
+/** The goals are relative to the release. */
+const COMPARISONS = [
+  { nodes: 200, role: "standby", isPaused: false, goals: { cpu: 1, memory: 1 } },
+  { nodes: 200, role: "leader", isPaused: true, goals: { cpu: 0.5, memory: 1 } },
+  { nodes: 5_000, role: "leader", isPaused: true, goals: { cpu: 0.2, memory: 0.8 } },
+] as const;
 
 const COLUMNS = [
   "Agent",
@@ -41,7 +47,7 @@ export const rest: Benchmark = {
     const rows = await each(settings, (setting) =>
       using(Fleet.build(setting), async (fleet) => ({
         ...setting,
-        ...(await measureIdle(fleet)),
+        ...(await measureIdle(fleet, false)),
         stalls: await measureStalls(fleet),
       })),
     );
@@ -69,20 +75,20 @@ export const rest: Benchmark = {
 
 export const overhead: Benchmark = {
   name: "overhead",
-  title: "Agent: idle cost compared with release 36eba79",
+  title: "Agent: idle cost compared with release 6704dade",
   method:
-    "As for `rest`, with 200 nodes. That release runs at the same time in an identical lab, on the same Node.js. It has neither path checks nor standbys, so the standby is a plain follower there.",
+    "As for `rest`, and every kubelet updates its Node once in five minutes. That release runs in an identical lab and on the same Node.js, with 200 nodes also at the same time. Its nodes check in. With 5,000 paused nodes, CPU is measured over 150 s, which is one resync period there.",
   async run() {
-    const env = { ...process.env, KILOMESH_RELEASE: "36eba79" };
-    const release = execFileSync("scripts/last-release.sh", { encoding: "utf8", env }).trim();
-    const pairs = await each(ROLES, (role) =>
-      compare({ nodes: 200, granularity: "location", role }, release),
-    );
+    const release = execFileSync("scripts/last-release.sh", { encoding: "utf8" }).trim();
+    const pairs = await each(COMPARISONS, async ({ goals, ...setting }) => ({
+      goals,
+      ...(await compare({ ...setting, granularity: "location" }, release)),
+    }));
     const rows = pairs.flatMap(({ released, current }) => [
-      tableRow(`Release 36eba79, ${released.role === "leader" ? "leader" : "follower"}`, released),
-      tableRow(current.role === "leader" ? "Leader" : "Standby", current),
+      tableRow(`Release 6704dade, ${released.role}`, released),
+      tableRow(`Current ${current.role}, ${current.isPaused ? "check-ins paused" : "checking in"}`, current),
     ]);
-    return { table: [COLUMNS, ...rows], figures: pairs.flatMap(differences) };
+    return { table: [COLUMNS, ...rows], figures: pairs.flatMap(ratios) };
   },
 };
 
@@ -95,24 +101,30 @@ function tableRow(name: string, idle: Idle, stalls?: Stalls): string[] {
   return [name, idle.granularity, ...[...values, ...pauses].map((value) => quantity(value))];
 }
 
-function differences({ released, current }: Awaited<ReturnType<typeof compare>>): Figure[] {
-  const subject = `200 nodes, ${current.role}`;
+type Comparison = Awaited<ReturnType<typeof compare>> & Pick<(typeof COMPARISONS)[number], "goals">;
+
+function ratios({ released, current, goals }: Comparison): Figure[] {
+  const ratio = (what: string, value: number, goal: number): Figure => ({
+    name: `${quantity(current.nodes)} nodes, ${current.role}: ${what} relative to release 6704dade`,
+    value,
+    unit: "",
+    goal,
+    kind: "size",
+  });
   return [
-    {
-      name: `${subject}: idle CPU above release 36eba79`,
-      value: current.cpuPercent - released.cpuPercent,
-      unit: "% of a core",
-      goal: 0.5,
-      kind: "size",
-    },
-    megabytes(`${subject}: resident memory above release 36eba79`, current.resident - released.resident, 10),
+    ratio("idle CPU", current.cpuPercent / released.cpuPercent, goals.cpu),
+    ratio("resident memory", current.resident / released.resident, goals.memory),
   ];
 }
 
-function compare(setting: FleetSetting, release: string) {
-  return using(Fleet.build({ ...setting, checkout: release }), (old) =>
-    using(Fleet.build(setting), async (fleet) => {
-      const [released, current] = await Promise.all([measureIdle(old), measureIdle(fleet)]);
+async function compare(setting: FleetSetting, release: string) {
+  const [old, current] = [{ ...setting, isPaused: false, checkout: release }, setting];
+  const measure = (own: FleetSetting) => using(Fleet.build(own), measureIdle);
+  // Two large fleets would starve each other. An agent that falls behind takes nodes for stale, and works even more.
+  if (setting.nodes > 1_000) return { released: await measure(old), current: await measure(current) };
+  return using(Fleet.build(old), (oldFleet) =>
+    using(Fleet.build(current), async (fleet) => {
+      const [released, current] = await Promise.all([measureIdle(oldFleet), measureIdle(fleet)]);
       const isReady = (await fleet.metrics()).includes("kilomesh_failover_standby_ready 1");
       if (setting.role === "standby" && !isReady) throw new Error("the standby's probes are not answered");
       return { released, current };
@@ -120,12 +132,16 @@ function compare(setting: FleetSetting, release: string) {
   );
 }
 
-async function measureIdle(fleet: Fleet) {
+async function measureIdle(fleet: Fleet, hasKubelets = true) {
   await fleet.start();
-  await fleet.checkInAll();
-  await fleet.checkIns(PERIOD);
+  if (!fleet.setting.isPaused) {
+    await fleet.checkInAll();
+    await fleet.checkIns(PERIOD);
+  }
+  if (hasKubelets) await fleet.startKubelets();
   await sleep(WARM_UP_MS);
-  const seconds = 2 * PERIOD;
+  const stretch = fleet.setting.isPaused ? fleet.setting.nodes / NODES_PER_RESYNC_PERIOD : 1;
+  const seconds = Math.max(2, stretch) * PERIOD;
   const [before, cpu] = [await echoCounts(fleet.host), fleet.cpu];
   await sleep(seconds * 1000);
   const cpuPercent = ((fleet.cpu - cpu) / seconds) * 100;

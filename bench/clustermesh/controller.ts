@@ -25,7 +25,7 @@ export const controller: Benchmark = {
   name: "controller",
   title: "ClusterMesh controller",
   method:
-    "`kg clustermesh` joins 50 clusters of 200 nodes in 10 locations each. Their API servers are stand-ins, reached over TLS, and the nodes do not check in. A cold start runs until every pair of clusters is planned and the first Peer writes are sent, and is the median of three. The controller is then restarted with all Peers in place. A node change is measured after 200 others, and includes its 49 writes and the status update; the goal was set for planning alone. The memory goal is the chart's default limit, so raise `resources.limits.memory` for a mesh of this size.",
+    "`kg clustermesh` joins 50 clusters of 200 nodes in 10 locations each. Their API servers are stand-ins, reached over TLS, and the nodes do not check in. A cold start runs until every pair of clusters is planned and the first Peer writes are sent, and is the median of three. The controller is then restarted with all Peers in place. A node change is measured after 200 others, and includes its 49 writes and the status update; the goal was set for planning alone. The memory goal is the chart's default limit.",
   async run() {
     return {
       figures: [

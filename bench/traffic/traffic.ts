@@ -1,5 +1,5 @@
 import { type Benchmark, median, quantity, repeat, using } from "../harness.ts";
-import { buildTunnels, type Tunnels } from "./tunnels.ts";
+import { buildTunnels } from "./tunnels.ts";
 
 const ROUNDS = 5;
 const SLICES = 3;
@@ -12,30 +12,30 @@ export const traffic: Benchmark = {
   name: "traffic",
   title: "Throughput and latency",
   method:
-    "Two hosts in different locations are connected by the mesh, and by a second WireGuard tunnel with the same MTU that is configured with `wg` and `ip`. One iperf3 TCP stream and pings alternate between the two, for five rounds. The ratio is the median of the rounds' ratios. `WIREGUARD=kernel` selects the kernel's WireGuard.",
+    "Two hosts in different locations are connected by the mesh, and by a second WireGuard tunnel with the same MTU that is configured with `wg` and `ip`. One iperf3 TCP stream between the same two pods alternates between the tunnels, for five rounds, and so do pings between the hosts. While the stream uses plain WireGuard, the hosts have no firewall and no connection tracking. The ratio is the median of the rounds' ratios. `WIREGUARD=kernel` selects the kernel's WireGuard.",
   run: () =>
     using(buildTunnels(), async (tunnels) => {
       // Complete the handshakes before measuring.
       for (const address of Object.values(tunnels.addresses)) await tunnels.roundTrip(address, PINGS);
       const streams = await repeat(ROUNDS, () =>
-        alternate(tunnels, (address) => tunnels.stream(address, SLICE_SECONDS)),
+        alternate((path) =>
+          path === "raw" ? tunnels.rawPodStream(SLICE_SECONDS) : tunnels.podStream(SLICE_SECONDS),
+        ),
       );
       const trips = await repeat(ROUNDS, () =>
-        alternate(tunnels, (address) => tunnels.roundTrip(address, PINGS)),
+        alternate((path) => tunnels.roundTrip(tunnels.addresses[path], PINGS)),
       );
-      const pods = await repeat(3, () => tunnels.podStream(SLICE_SECONDS));
       const cells = (path: "raw" | "mesh") =>
         [streams, trips].map((rounds) => quantity(median(rounds.map((round) => round[path]))));
       return {
         table: [
-          ["Path", "Mbit/s", "Round trip, ms"],
-          ["Plain WireGuard, host to host", ...cells("raw")],
-          ["Mesh, host to host", ...cells("mesh")],
-          ["Mesh, pod to pod", quantity(median(pods)), ""],
+          ["Path", "Pod to pod, Mbit/s", "Round trip between hosts, ms"],
+          ["Plain WireGuard", ...cells("raw")],
+          ["Mesh", ...cells("mesh")],
         ],
         figures: [
           {
-            name: "Throughput of the mesh relative to plain WireGuard",
+            name: "Pod throughput of the mesh relative to plain WireGuard",
             value: median(streams.map(({ raw, mesh }) => mesh / raw)),
             unit: "",
             goal: 0.97,
@@ -50,12 +50,12 @@ export const traffic: Benchmark = {
 /**
  * Alternates between the tunnels, so that other load on the machine affects both equally. Returns the means.
  */
-async function alternate({ addresses }: Tunnels, measure: (address: string) => Promise<number>) {
+async function alternate(measure: (path: "raw" | "mesh") => Promise<number>) {
   let [raw, mesh] = [0, 0];
   for (let slice = 0; slice < SLICES; slice++) {
-    if (slice % 2 === 0) raw += await measure(addresses.raw);
-    mesh += await measure(addresses.mesh);
-    if (slice % 2 === 1) raw += await measure(addresses.raw);
+    if (slice % 2 === 0) raw += await measure("raw");
+    mesh += await measure("mesh");
+    if (slice % 2 === 1) raw += await measure("raw");
   }
   return { raw: raw / SLICES, mesh: mesh / SLICES };
 }

@@ -2,6 +2,7 @@
  * Two nodes in different locations, connected by the mesh and by a hand-configured ("raw") WireGuard tunnel.
  */
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   applyFault,
   Lab,
@@ -17,10 +18,10 @@ export interface Tunnels {
   readonly mtu: number;
   /** The far host's address in each tunnel. */
   readonly addresses: { readonly raw: string; readonly mesh: string };
-  /** Mbit/s received from one TCP stream. */
-  stream(address: string, seconds: number): Promise<number>;
-  /** The same between a pod on each host. */
+  /** Mbit/s received from one TCP stream between a pod on each host. */
   podStream(seconds: number): Promise<number>;
+  /** The same through the raw tunnel, while the agents are frozen and their firewall is removed. */
+  rawPodStream(seconds: number): Promise<number>;
   /** The mean round-trip time in milliseconds. */
   roundTrip(address: string, pings: number): Promise<number>;
   /** Lowers the MTU of the internet between the hosts, with or without ICMP errors. */
@@ -37,7 +38,9 @@ const SCENARIO: Scenario = {
   hosts: [{ name: "api", public: "203.0.113.2", role: { kind: "control-plane" } }],
 };
 
-const RAW = { link: "wg-raw", port: 51_999, near: "10.99.0.1", far: "10.99.0.2" };
+const RAW = { link: "wg-raw", port: 51_999, table: "99", near: "10.99.0.1", far: "10.99.0.2" };
+
+const POD_RANGE = "10.244.0.0/16";
 
 const MESH_LINK = "kilo0";
 
@@ -93,8 +96,32 @@ class LabTunnels implements Tunnels {
     this.addresses = { raw: RAW.far, mesh: setup.mesh };
   }
 
-  stream(address: string, seconds: number): Promise<number> {
-    return this.#stream(address, seconds);
+  async rawPodStream(seconds: number): Promise<number> {
+    const { near, far, nearPod, farPod } = this.#setup;
+    const ends = [
+      [near, farPod],
+      [far, nearPod],
+    ] as const;
+    for (const [host, { address }] of ends) {
+      host.signalPids([host.kg?.pid ?? Number.NaN], "SIGSTOP");
+      await host.run([
+        "sh",
+        "-ec",
+        `nft delete table inet kilomesh; ip rule add pref 100 to ${address} lookup ${RAW.table}`,
+      ]);
+    }
+    const rate = await this.podStream(seconds);
+    for (const [host] of ends) {
+      await host.run(["ip", "rule", "del", "pref", "100"]);
+      host.signalPids([host.kg?.pid ?? Number.NaN], "SIGCONT");
+      const isRestored = async () =>
+        (await host.execute(["nft", "list", "table", "inet", "kilomesh"])).status === 0;
+      if (!(await pollUntil(isRestored, { timeoutMs: TIMEOUT_MS, intervalMs: 100 })))
+        throw new Error(`${host.name} did not restore its firewall`);
+    }
+    // The agents' repair goes on after the table is back, and must not compete with the next stream.
+    await sleep(1_500);
+    return rate;
   }
 
   podStream(seconds: number): Promise<number> {
@@ -119,7 +146,7 @@ class LabTunnels implements Tunnels {
   }
 
   /** Each stream has its own server, because one that has lost a client turns the next ones away. */
-  async #stream(address: string, seconds: number, from: string[] = [], to: string[] = []): Promise<number> {
+  async #stream(address: string, seconds: number, from: string[], to: string[]): Promise<number> {
     const { near, far } = this.#setup;
     const port = String(this.#nextPort++);
     const server = await far.startDaemon(`iperf3-${port}`, [
@@ -198,12 +225,13 @@ async function configure(host: LabHost, { own, other, key, endpoint, mtu }: RawE
     "peer",
     key,
     "allowed-ips",
-    `${other}/32`,
+    `${other}/32,${POD_RANGE}`,
     "endpoint",
     `${endpoint}:${port}`,
   ]);
   await host.run(["ip", "addr", "add", `${own}/24`, "dev", link]);
   await host.run(["ip", "link", "set", link, "mtu", String(mtu), "up"]);
+  await host.run(["ip", "route", "add", POD_RANGE, "dev", link, "table", RAW.table]);
 }
 
 function publicAddress(host: LabHost): string {
