@@ -36,7 +36,7 @@ export interface AgentOptions {
   readonly iptablesForwardRules: boolean;
   /** Whether the continuous path checks send probes. */
   readonly probePaths: boolean;
-  /** If false, the agent pauses its check-ins while all their readers agree. */
+  /** If false, the agent stops checking in while no other agent and no ClusterMesh controller needs that. */
   readonly checkIns: boolean;
   /** Whether to announce support for gateway failover. One agent without it turns it off for the mesh. */
   readonly failover: boolean;

@@ -108,7 +108,7 @@ export function connectKubernetes(
     onSynced: () => handlers.onChange("nodes"),
     onStatus: (status) => {
       handleStatus("nodes", status);
-      // What has stalled this watch has probably stalled the other, which would take minutes to notice.
+      // The Peer watch has probably stalled too, and would take minutes to time out.
       if (status.kind === "failed" && !options.checkIns && peers.live) peers.reconnect();
     },
   });

@@ -47,7 +47,7 @@ function readUnixSeconds(text: string | undefined): number {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : 0;
 }
 
-/** The suffix of the agent's version that offers a pause of its check-ins, with the kubelet's tag once it has paused. */
+/** Marks an agent with `--check-ins=false`. While it is paused, a hash of its boot ID and Ready condition follows. */
 export const PAUSE_SUFFIX = /\+pause([0-9a-z]*)/;
 
 /** Unix seconds, 0 if the node has never checked in, or `PAUSED`. See `check-in-pause.ts`. */

@@ -30,7 +30,7 @@ export function kubeletTagOf(status: unknown): Pick<NodeObject, "kubeletTag"> {
 
 /** What keeps the agents checking in. Both lists are empty if they may pause. */
 export interface PauseObstacles {
-  /** The nodes whose agents do not offer a pause. */
+  /** The nodes whose agents are too old to pause their check-ins, or run without `--check-ins=false`. */
   readonly nodes: readonly string[];
   /** The ClusterMeshes whose controllers may take a paused node for stale. */
   readonly meshes: readonly string[];
