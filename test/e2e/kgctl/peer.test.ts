@@ -86,7 +86,7 @@ describe("kgctl peer and kgctl trace in a mesh", () => {
       ({ name }: { name: string }) => name,
     );
   const shell = (script: string) =>
-    executeLocally(["bash", "-c", script, KGCTL], {
+    executeLocally(["bash", "--norc", "-c", script, KGCTL], {
       environment: { KUBECONFIG: lab.controlPlane.kubeconfig },
     });
 

@@ -35,6 +35,7 @@ describe("add-on mode beside flannel's links, routes and masquerade rules", () =
     const send = (host: LabHost, to: string, port: number) =>
       host.execute([
         "bash",
+        "--norc",
         "-c",
         `for n in 100 4000; do head -c $n /dev/zero >/dev/udp/${to}/${port}; done`,
       ]);

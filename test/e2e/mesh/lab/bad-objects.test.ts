@@ -189,6 +189,7 @@ describe("ten bad objects at once", () => {
   async function metrics(node: LabHost): Promise<string> {
     return node.run([
       "bash",
+      "--norc",
       "-c",
       "exec 3<>/dev/tcp/127.0.0.1/1107; printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3",
     ]);

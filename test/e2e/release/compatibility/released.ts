@@ -71,7 +71,7 @@ export async function assertNoLoss(lab: Lab, change: () => Promise<void>): Promi
 /** The body of a page on a host's loopback address, or undefined unless the status is 200. */
 export async function httpGet(host: LabHost, port: number, path: string): Promise<string | undefined> {
   const script = `exec 3<>/dev/tcp/127.0.0.1/${port} && printf 'GET ${path} HTTP/1.0\\r\\n\\r\\n' >&3 && cat <&3`;
-  const { stdout } = await host.execute(["bash", "-c", script]);
+  const { stdout } = await host.execute(["bash", "--norc", "-c", script]);
   return /^HTTP\/1\.\d 200 .*?\r\n\r\n(.*)$/s.exec(stdout)?.[1];
 }
 

@@ -98,7 +98,7 @@ describe("the barrier", () => {
       run(`nft table inet after { chain out { type filter hook postrouting priority 1; ${count}; }; }`);
       const send =
         protocol === "udp"
-          ? ["bash", "-c", `printf '${payload}' >/dev/udp/${to}/${number}`]
+          ? ["bash", "--norc", "-c", `printf '${payload}' >/dev/udp/${to}/${number}`]
           : [process.execPath, "-e", `net.connect(${number}, "${to}"); setImmediate(process.exit)`];
       spawnSync(from === "pod" ? "ip" : "env", from === "pod" ? ["netns", "exec", "b-pod", ...send] : send);
       const hasPassed = !run("nft list table inet after").includes("packets 0 ");
