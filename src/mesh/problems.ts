@@ -22,6 +22,8 @@ export const PROBLEM_REASONS = {
     "Cilium sends a node's tunnel packets to an address that the mesh cannot route. They are dropped, so pods cannot reach that node's pods.",
   "cni-compatibility-unset":
     "This host has a link of flannel or Cilium, but the agent runs without --compatibility. Traffic between locations may be unencrypted.",
+  "cni-file-shadowed":
+    "Another network's CNI file sorts before the agent's, and the container runtime uses it. New pods are not in the mesh.",
   "cni-link-missing":
     "The link of the CNI named by --compatibility is missing, down or has no address. Routes that need it are left out.",
   "cni-mtu-too-large": "The CNI's packets do not fit into WireGuard, so large ones are fragmented.",

@@ -14,11 +14,11 @@ test("a follower with its leader's internal IP gets no routes via its own addres
   assert.ok(problems(planned).includes("Node b1: gateway-is-own"));
 });
 
-test("an internal IP that equals a remote tunnel address drops only the routes via that address", () => {
+test("an internal IP that equals a remote tunnel address is not used as a gateway", () => {
   const nodes = twoLocations({ a1: { internalIP: "10.4.0.2/24" } });
   const planned = plan("a1", { nodes });
   assert.ok(routes(planned).every((route) => !route.includes("via 10.4.0.2")));
-  assert.ok(problems(planned).includes("Node b1: gateway-is-own"));
+  assert.ok(routes(planned).some((route) => route.startsWith("10.244.2.0/24 mesh")));
   assert.ok(routes(plan("b1", { nodes })).includes("10.244.1.0/24 via 10.4.0.1 mesh src 10.0.2.1"));
 });
 

@@ -79,6 +79,47 @@ function addedAddresses({ state }: Plan): string[] {
   return (state.addresses ?? []).map(({ link, address }) => `${link} ${address.text}`);
 }
 
+describe("the route to IPv6 Services", () => {
+  const serviceRoutes = (name: string, foreign: string[], sketch: InputSketch = {}) => {
+    const others = foreign.map((text) => ({
+      destination: prefix(text),
+      table: 254,
+      metric: 0,
+      link: "eth0",
+    }));
+    const own = { foreign: { routes: others, rules: [] } };
+    const planned = plan(name, { nodes: cluster({ lan: "ipv4" }), own, ...sketch });
+    return routes(planned).filter((text) => /^fd00:(:\/8|96:)/.test(text));
+  };
+
+  it("covers the unique local range on a host that has no IPv6 default route", () => {
+    assert.deepEqual(serviceRoutes("a1", []), ["fd00::/8 mesh src fd00:42:0:1::1"]);
+    // With older agents there is no standby, and so a2 has no tunnels.
+    const nodes = cluster({ lan: "ipv4", older: NAMES });
+    assert.deepEqual(serviceRoutes("a2", [], { nodes }), ["fd00::/8 private src fd00:42:0:2::1"]);
+    assert.deepEqual(serviceRoutes("a2", ["::/0"]), []);
+    assert.deepEqual(serviceRoutes("a2", [], { nodes: cluster({ lan: "ipv4", pods: "ipv4" }) }), []);
+  });
+
+  it("does not override another program's policy routing", () => {
+    const routes = [{ destination: prefix("fd34::/48"), table: 100, metric: 0, link: "eth1" }];
+    const rules = [
+      { family: 6, priority: 100, from: prefix("fd12::5/128"), table: 100 },
+      { family: 6, priority: 32766, table: 254 },
+    ] as const;
+    const { state } = plan("a1", { nodes: cluster({ lan: "ipv4" }), own: { foreign: { routes, rules } } });
+    assert.deepEqual(
+      state.rules.filter(({ from }) => from?.text === "fd12::5/128"),
+      [],
+    );
+  });
+
+  it("covers only the Service range if that is known", () => {
+    const options = { serviceCIDRs: [prefix("10.96.0.0/12"), prefix("fd00:96::/112")] };
+    assert.deepEqual(serviceRoutes("a1", [], { options }), ["fd00:96::/112 mesh src fd00:42:0:1::1"]);
+  });
+});
+
 describe("next hops without encapsulation", () => {
   it("uses the Nodes' IPv6 InternalIPs, also those of older agents", () => {
     const a2 = plan("a2", { nodes: cluster({ older: NAMES }) });

@@ -3,7 +3,14 @@
  * next hop, source addresses and IPv6 forwarding. None of them is essential to the other family, so one that
  * the kernel refuses is reported as a problem and the plan does without it.
  */
-import { type Address, FAMILIES, type Family, parsePrefix } from "../../ip/index.ts";
+import {
+  type Address,
+  containsPrefix,
+  FAMILIES,
+  type Family,
+  type Prefix,
+  parsePrefix,
+} from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { HostAddress, HostState, Route, VxlanLink } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
@@ -22,6 +29,9 @@ const VXLAN_OVERHEAD = { 4: 36, 6: 56 } as const;
 /** Linux disables IPv6 on a link with a smaller MTU (RFC 8200, section 5). */
 const MIN_IPV6_MTU = 1280;
 
+/** RFC 4193. */
+const UNIQUE_LOCAL = [parsePrefix("fd00::/8") ?? []].flat();
+
 export interface DualStackInput extends SourceContext {
   readonly input: PlanInput;
   readonly nextHops: NextHops;
@@ -32,12 +42,16 @@ export interface DualStackPlan {
   readonly state: Pick<HostState, "vxlan" | "addresses">;
   /** The given routes with their source addresses, without those that the kernel would refuse. */
   readonly routes: readonly Route[];
+  /** The destinations of the routes among them that only let packets reach kube-proxy. They are not the mesh's. */
+  readonly serviceRanges: readonly Prefix[];
   readonly forwardsIPv6: boolean;
   readonly problems: readonly Problem[];
 }
 
-export function planDualStack(context: DualStackInput, routes: readonly Route[]): DualStackPlan {
+export function planDualStack(context: DualStackInput, meshRoutes: readonly Route[]): DualStackPlan {
   const { input, topology, nextHops } = context;
+  const toServices = serviceRoutes(context);
+  const routes = [...meshRoutes, ...toServices];
   const { unavailable = {} } = input.own;
   const sources = { 4: fallbackSources(context, 4), 6: fallbackSources(context, 6) };
   const sourced = routes.map((route): Route => {
@@ -76,6 +90,7 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
       ...(addresses.length > 0 && { addresses }),
     },
     routes: sourced.filter((route) => !isRefused(route)),
+    serviceRanges: toServices.map(({ destination }) => destination),
     forwardsIPv6: hasPods(topology.ownNode, 6) || (hasTunnels(topology) && leadsIPv6),
     problems: [
       ...unroutedNodes(topology),
@@ -84,6 +99,20 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
       ...peersWithoutRoute(topology, sourced.filter(isRefused)),
     ],
   };
+}
+
+/**
+ * kube-proxy translates a ClusterIP only after the kernel has found some route for the host's packet. Hosts on an
+ * IPv4 network have none for IPv6. Unless the Service range is known, it is taken to be a unique local one.
+ */
+function serviceRoutes({ input: { own }, topology, options }: DualStackInput): Route[] {
+  const foreign = own.foreign?.routes;
+  if (foreign === undefined || !hasPods(topology.ownNode, 6)) return [];
+  const link = hasTunnels(topology) ? "mesh" : "private";
+  const known = options.serviceCIDRs.filter(({ family }) => family === 6);
+  return (known.length > 0 ? known : UNIQUE_LOCAL)
+    .filter((range) => !foreign.some(({ destination }) => containsPrefix(destination, range)))
+    .map((destination) => ({ kind: "unicast", destination, link, table: MAIN_TABLE, metric: 0 }));
 }
 
 function peersWithoutRoute(topology: Topology, refused: readonly Route[]): Problem[] {

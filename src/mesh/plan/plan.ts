@@ -252,7 +252,19 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     ...vxlan.rules,
     ...outer.rules,
   ];
-  const policy = yield* withBypasses({ own: input.own, nodes: facts.nodes, topology, routes, rules });
+  // Other programs' rules and routes may take precedence over the route to Services.
+  const { serviceRanges } = dualStack;
+  const binding =
+    serviceRanges.length === 0
+      ? routes
+      : routes.filter(({ destination }) => !serviceRanges.includes(destination));
+  const policy = yield* withBypasses({
+    own: input.own,
+    nodes: facts.nodes,
+    topology,
+    routes: binding,
+    rules,
+  });
   yield;
   const state: HostState = {
     mesh: mesh && withoutServedPrefixes(mesh, topology, ownership),
@@ -298,7 +310,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
       ...localNetworks.problems(routing.claims, routing.routes),
       ...unreachable.problems,
       ...policy.problems,
-      ...overridingRoutes(topology, routes, input.own.foreign),
+      ...overridingRoutes(topology, binding, input.own.foreign),
       ...overlay.problems,
       ...fitted.problems,
       ...nameProblems(unresolved),

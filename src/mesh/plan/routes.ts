@@ -102,7 +102,10 @@ class RouteFilter {
     this.#withUsableSources = usableSources(context);
   }
 
-  add(candidate: CandidateRoute): void {
+  add(planned: CandidateRoute): void {
+    // A local network may have taken a remote tunnel address. WireGuard finds the peer without a gateway.
+    const isTaken = planned.link === "mesh" && this.#ownAddresses.has(planned.gateway?.text ?? "");
+    const candidate = isTaken ? { ...planned, gateway: undefined } : planned;
     if (this.#accepts(candidate)) this.#install(candidate, candidate.destination);
   }
 
