@@ -134,9 +134,13 @@ export class Agent {
     return this.#routeDrifts.seen > this.#routeDrifts.repaired;
   }
 
-  /** The topology of the last plan, with all switches since. Undefined until a plan has been applied. */
+  /** The last plan, with all switches since. Undefined until one has been applied. */
+  get plan(): Plan | undefined {
+    return this.#planSummary && this.#writer.plan;
+  }
+
   get topology(): Topology | undefined {
-    return this.#planSummary && this.#writer.plan?.topology;
+    return this.plan?.topology;
   }
 
   /** The listener is called after each reconcile and soon after a switch of leader. It must not throw or block. */

@@ -13,6 +13,7 @@ import {
   type HostChanges,
   type HostState,
   hasTunnels,
+  hostProblem,
   hostRoutesTo,
   IPIP_LINK,
   NO_CHANGES,
@@ -155,6 +156,8 @@ export class Reconciler {
           problems: [
             ...discoveryProblems(localNode, discovered, this.#options),
             ...mssClampProblems(state, hostname),
+            // In add-on mode, the other CNI's file is meant to win.
+            ...(mesh.compatibility === "none" ? cniFileProblems(facts, hostname) : []),
           ],
         },
         liveness: liveness(),
@@ -307,6 +310,11 @@ function withoutFailedWrites(changes: HostChanges, failures: readonly ApplyFailu
     return { ...changes, firewall: undefined, cni: undefined };
   }
   return failures.some(({ part }) => part === "cni") ? { ...changes, cni: undefined } : changes;
+}
+
+function cniFileProblems({ earlierCniFile }: HostFacts, hostname: string): Problem[] {
+  const message = `${earlierCniFile} sorts before the agent's CNI file, so new pods join that network instead`;
+  return earlierCniFile === undefined ? [] : [hostProblem(hostname, "cni-file-shadowed", message)];
 }
 
 function addressesOf(links: HostFacts["links"]): readonly Address[] {

@@ -10,6 +10,7 @@ import {
   createHost,
   createIptables,
   createProber,
+  hostInspector,
   LinkRoles,
   loadOrCreateKey,
 } from "../linux/index.ts";
@@ -32,8 +33,10 @@ import { createResolver } from "./host/resolver.ts";
 import { applyBootBlock, awaitFirstContact } from "./host/startup.ts";
 import { Takeover } from "./host/takeover.ts";
 import type { AgentOptions } from "./options.ts";
+import { checkHost } from "./probe/host-checks.ts";
 import { MtuMonitor } from "./probe/mtu-monitor.ts";
 import { PathMonitor } from "./probe/path-monitor.ts";
+import { ownPodCandidates, podTargets } from "./probe/pod-targets.ts";
 import { ProbeRounds } from "./probe/rounds.ts";
 import { graphPage } from "./status/graph.ts";
 import { LiveReader } from "./status/live.ts";
@@ -92,7 +95,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     onFailed: () => agent?.handleWatchFailed(),
   });
   resources.push(() => kubernetes.stop());
-  const { host, device } = await connectHost(options, log, resources);
+  const { host, device, links } = await connectHost(options, log, resources);
   const forwardWatch = new ForwardWatch({ host, log, metrics, clock });
   resources.push(() => forwardWatch.stop());
   const iptables = createIptables();
@@ -127,8 +130,9 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     clock,
   });
   resources.push(() => mtus.stop());
+  const { port } = parseListen(options.listen);
   const paths = new PathMonitor(
-    { probePaths: options.probePaths, port: parseListen(options.listen).port },
+    { probePaths: options.probePaths, port },
     {
       plan: () => agent?.planSummary,
       prober,
@@ -151,11 +155,19 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     metrics,
     clock,
   });
-  const rounds = new ProbeRounds({ node: hostname, prober, clock, signal: shutdown.signal });
+  const rounds = new ProbeRounds({ node: hostname, prober, port, clock, signal: shutdown.signal });
   const routes = agentRoutes({
     status: () => agent?.status,
     live,
-    probe: () => agent?.planSummary && rounds.run(agent.planSummary.probes),
+    probe: () => {
+      const [plan, summary] = [agent?.plan, agent?.planSummary];
+      if (plan === undefined || summary === undefined) return undefined;
+      return rounds.run(summary.probes, {
+        check: () => checkHost(agent?.plan ?? plan, links, hostInspector),
+        podCandidates: () => ownPodCandidates(summary, hostInspector.neighbours()),
+      });
+    },
+    pingPods: (addresses) => agent?.planSummary && rounds.pingPods(podTargets(agent.planSummary, addresses)),
     graph: graphPage(() => agent?.planSummary?.topology, shutdown.signal),
   });
   resources.push(await serveAgent(options.listen, routes, log));
@@ -305,7 +317,7 @@ async function connectHost(options: AgentOptions, log: Logger, resources: Resour
   const cni = options.mesh.cni ? createCniFile({ path, stateFolder }) : undefined;
   const host = createHost({ links, device, firewall, cni });
   resources.push(() => host.close());
-  return { host, device };
+  return { host, device, links };
 }
 
 async function lookUpAll(name: string): Promise<string[]> {

@@ -66,6 +66,8 @@ export interface CniFile {
   read(): Promise<CniState | undefined>;
   /** Writes the ranges and MTU atomically. Resolves to whether the file changed. */
   write(state: CniState): Promise<boolean>;
+  /** The path of another network's file that container runtimes would use instead of this one. */
+  earlierFile?(): Promise<string | undefined>;
   /** Removes the file only if some version of kg wrote all of it and it has not been edited since. */
   remove(): Promise<"removed" | "kept" | "missing">;
 }
@@ -170,6 +172,8 @@ export interface HostFacts {
       }
     | undefined;
   readonly foreign: ForeignRouting;
+  /** See `CniFile`. */
+  readonly earlierCniFile?: string | undefined;
 }
 
 export interface LinkFact {

@@ -2,6 +2,7 @@
 export * from "./agent-status.ts";
 export * from "./broken-paths.ts";
 export * from "./changes.ts";
+export { listOf } from "./doctor/findings.ts";
 export * from "./failover-status.ts";
 export * from "./live-status.ts";
 export * from "./probe-report.ts";

@@ -10,6 +10,53 @@ export interface ProbeReport {
   readonly results: readonly ProbeResult[];
   /** Paths that this round left out to stay within its packet budget. */
   readonly omitted: number;
+  /** Absent if the agent is too old to check its host. */
+  readonly host?: HostReport | undefined;
+}
+
+/** What the agent found in its kernel, after the probes. */
+export interface HostReport {
+  /** The number of packets whose route was compared with the plan. */
+  readonly lookups: number;
+  readonly faults: readonly HostFault[];
+  /** The addresses of some of this node's pods, all of which have just answered it. */
+  readonly pods: readonly string[];
+  /** Addresses of its pod CIDR that have been in use, but did not answer. */
+  readonly silentPods?: readonly string[] | undefined;
+  /** Pods are attached, and some have used the network, but none answered. */
+  readonly arePodsSilent?: boolean | undefined;
+  /** Why the kernel could not be asked. */
+  readonly error?: string | undefined;
+}
+
+export interface HostFault {
+  /**
+   * - `route`: a rule, route, link or sysctl keeps packets from their planned route.
+   * - `collision`: the same, because one of the host's links has addresses of the mesh.
+   * - `pod-link`: a pod is cut off from the bridge.
+   * - `barrier`: the agent's firewall has just dropped packets that would have left the mesh.
+   */
+  readonly kind: "route" | "collision" | "pod-link" | "barrier";
+  readonly cause: string;
+  readonly fix: string;
+  /** The nodes whose packets it affects, as far as they were sampled. */
+  readonly nodes: readonly string[];
+  /** False if that is unknown, or if only tunnel addresses or `ranges` are affected. */
+  readonly breaksTraffic: boolean;
+  /** Affected parts of pod CIDRs, which may be unused. */
+  readonly ranges: readonly string[];
+}
+
+/** An entry of the response to `POST /probe/pods?address=A&address=B`. */
+export interface PodProbeResult {
+  /** The Node whose pod CIDR has the address. */
+  readonly node: string;
+  readonly address: string;
+  /** The address is not a pod's, but that of their gateway on the node. */
+  readonly isGateway: boolean;
+  /** The ping came from the sender's address in its pod CIDR, instead of its usual one. */
+  readonly isFromPods: boolean;
+  readonly answered: boolean;
 }
 
 /**
@@ -32,6 +79,10 @@ export interface ProbeResult {
   /** For `direct`, the gateway of the host's own route to the address. Absent if the address is on the link. */
   readonly router?: string | undefined;
   readonly small: EchoSummary;
+  /** Set if no small packet was answered but a TCP connection attempt was, so the host only ignores pings. */
+  readonly connects?: true | undefined;
+  /** A series of small packets that measures the loss. Absent if no small packet was answered. */
+  readonly burst?: Pick<EchoSummary, "sent" | "received"> | undefined;
   /** Packets of the planned MTU with don't-fragment set. Absent if no small packet was answered. */
   readonly full?: EchoSummary | undefined;
   /**

@@ -72,6 +72,13 @@ describe("Channel", () => {
     );
   });
 
+  it("carries the flag for diverted replies", () => {
+    const [a, b] = parties();
+    const message: Message = { ...HELLO, type: "ack", isDiverted: true };
+    deliver(a, b);
+    assert.deepEqual(deliver(a, b, a.seal(b, message)).message, message);
+  });
+
   for (const restarted of [[], ["a"], ["b"], ["a", "b"]]) {
     it(`delivers new messages and no recorded one after restarting [${restarted}]`, () => {
       const [a, b] = parties();

@@ -32,6 +32,7 @@ const VERSION = 1;
 const CHALLENGE = 0xff;
 const YOU_LEAD = 1;
 const IS_REPAIRING = 2;
+const IS_DIVERTED = 4;
 const AT = {
   type: 1,
   flags: 2,
@@ -150,6 +151,7 @@ export class Channel {
       topEpoch: datagram.readUInt32BE(AT.topEpoch),
       youLead: (datagram.readUInt8(AT.flags) & YOU_LEAD) !== 0,
       isRepairing: (datagram.readUInt8(AT.flags) & IS_REPAIRING) !== 0,
+      ...((datagram.readUInt8(AT.flags) & IS_DIVERTED) !== 0 && { isDiverted: true }),
     };
     return { from, message };
   }
@@ -161,7 +163,10 @@ export class Channel {
     const datagram = Buffer.alloc(end + MAC_BYTES);
     datagram[0] = VERSION;
     datagram[AT.type] = message ? MESSAGE_TYPES.indexOf(message.type) : CHALLENGE;
-    datagram[AT.flags] = (message?.youLead ? YOU_LEAD : 0) | (message?.isRepairing ? IS_REPAIRING : 0);
+    datagram[AT.flags] =
+      (message?.youLead ? YOU_LEAD : 0) |
+      (message?.isRepairing ? IS_REPAIRING : 0) |
+      (message?.isDiverted ? IS_DIVERTED : 0);
     datagram.writeBigUInt64BE(session.token, AT.senderToken);
     datagram.writeBigUInt64BE(token, AT.recipientToken);
     datagram.writeUIntBE(++session.sent, AT.counter, COUNTER_BYTES);

@@ -1,7 +1,8 @@
 /** Sends the probes that the failover logic asks for, and collects their answers. */
 import type { Probe } from "../../health/index.ts";
+import { addressAt, containsAddress } from "../../ip/index.ts";
 import type { ConnectRequest, EchoSockets, PathProber, RouteChecker } from "../../linux/index.ts";
-import { VXLAN_LINK } from "../../mesh/index.ts";
+import { type Plan, VXLAN_LINK } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { HostSummary } from "../status/plan-summary.ts";
 import type { GatewayWatch } from "./gateway-watch.ts";
@@ -63,6 +64,22 @@ export class ProbeSender {
     for (const { id, at } of this.#connected.splice(0)) onAnswer(id, at);
     const isWaiting = this.#options.echoes.collect((id, ageMs) => onAnswer(id, Math.max(since, now - ageMs)));
     return isWaiting || this.#connecting > 0;
+  }
+
+  /** Whether this leader's replies to a remote standby, which probes from its pod CIDR, miss the planned tunnel. */
+  divertsRepliesTo(standby: string, { topology, state }: Plan): boolean {
+    const { routes, meshLink } = this.#options;
+    const source = topology.wireguardIP?.address;
+    if (source === undefined || topology.own?.members.some(({ name }) => name === standby)) return false;
+    const pods = topology.segments
+      .flatMap(({ gateways }) => gateways)
+      .find(({ node }) => node.name === standby)
+      ?.node.podCIDRs.find(({ family }) => family === source.family);
+    const target = pods && addressAt(pods, 1);
+    if (target === undefined || routes.usesLink(routes.route(target, source), meshLink)) return false;
+    return state.routes.some(
+      ({ link, destination }) => link === "mesh" && containsAddress(destination, target),
+    );
   }
 
   close(): void {

@@ -63,6 +63,7 @@ class Fixture {
           planSummary: { host, probes: NO_TARGETS } as unknown as PlanSummary,
           wireguardWorks: true,
           isRepairing: false,
+          plan: undefined,
           onTopology: (listener) => {
             this.#listener = listener;
           },
@@ -89,6 +90,7 @@ class Fixture {
           },
         },
         probes: {
+          divertsRepliesTo: () => false,
           send: (probe) => !this.isAnswered(probe) || this.#answers.push(probe.id) > 0,
           collect: (now, onAnswer) => {
             for (const id of this.#answers.splice(0)) onAnswer(id, now);

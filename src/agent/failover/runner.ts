@@ -34,6 +34,7 @@ const ERROR_RETRY_MS = 1_000;
 export interface RunnerDependencies {
   readonly agent: Pick<
     Agent,
+    | "plan"
     | "planSummary"
     | "wireguardWorks"
     | "isRepairing"
@@ -44,7 +45,7 @@ export interface RunnerDependencies {
   >;
   readonly nodes: Pick<ObjectCache<NodeObject>, "items">;
   readonly transport: Pick<Transport, "update" | "send" | "listenError">;
-  readonly probes: Pick<ProbeSender, "send" | "collect" | "close">;
+  readonly probes: Pick<ProbeSender, "send" | "collect" | "divertsRepliesTo" | "close">;
   readonly store: Pick<ClaimStore, "load" | "save">;
   readonly reporter: FailoverReporter;
   readonly links: Pick<RouteChecker, "hasCarrier">;
@@ -290,7 +291,14 @@ export class FailoverRunner {
 
   #flush(): void {
     if (this.#applying !== undefined || this.#outbox.length === 0) return;
-    this.#deps.transport.send(this.#outbox);
+    const { transport, probes, agent } = this.#deps;
+    transport.send(
+      this.#outbox.map(({ to, message }) =>
+        message.type === "ack" && agent.plan && probes.divertsRepliesTo(to, agent.plan)
+          ? { to, message: { ...message, isDiverted: true } }
+          : { to, message },
+      ),
+    );
     this.#outbox = [];
   }
 }

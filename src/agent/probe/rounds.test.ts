@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { EchoOutcome, Prober } from "../../linux/index.ts";
+import type { EchoOutcome, PathProber } from "../../linux/index.ts";
 import { address } from "../../mesh/fixtures.test-kit.ts";
 import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import { ProbeRounds } from "./rounds.ts";
@@ -16,7 +16,8 @@ const LOST = { kind: "lost" } as const;
 function setUp(path: (size: number, count: number) => EchoOutcome, unavailable?: string) {
   const clock = createFakeClock();
   const sizes: number[] = [];
-  const prober: Prober = {
+  const prober: PathProber = {
+    connect: async () => false,
     whyUnavailable: () => unavailable,
     gatewayTo: () => undefined,
     echo: ({ size, timeoutMs }, signal) =>
@@ -27,7 +28,13 @@ function setUp(path: (size: number, count: number) => EchoOutcome, unavailable?:
         signal?.addEventListener("abort", () => resolve(LOST));
       }),
   };
-  const rounds = new ProbeRounds({ node: "a1", prober, clock, signal: new AbortController().signal });
+  const rounds = new ProbeRounds({
+    node: "a1",
+    port: 1107,
+    prober,
+    clock,
+    signal: new AbortController().signal,
+  });
   const run = async () => {
     const report = rounds.run(TARGETS);
     await clock.advance(10_000);
@@ -37,15 +44,15 @@ function setUp(path: (size: number, count: number) => EchoOutcome, unavailable?:
 }
 
 describe("ProbeRounds", () => {
-  it("sends two packets on a healthy path, shared by concurrent requests", async () => {
+  it("sends two packets and a burst on a healthy path, shared by concurrent requests", async () => {
     const { rounds, sizes, run } = setUp(() => REPLY);
     const other = rounds.run(TARGETS);
     const { full, pathMtu } = await run();
     assert.deepEqual([full, pathMtu], [{ size: 1420, sent: 1, received: 1, rttMs: 10 }, undefined]);
     assert.equal((await other).results.length, 1);
-    assert.deepEqual(sizes, [84, 1420]);
+    assert.deepEqual(sizes, [84, 1420, ...Array(20).fill(84)]);
     await run();
-    assert.equal(sizes.length, 4);
+    assert.equal(sizes.length, 44);
   });
 
   it("waits for a slow handshake", async () => {
@@ -64,7 +71,7 @@ describe("ProbeRounds", () => {
       const { sizes, run } = setUp((size) => (size <= mtu ? REPLY : LOST));
       const { pathMtu, durationMs } = await run();
       assert.equal(pathMtu, mtu);
-      assert.ok(durationMs < 2_000 && sizes.length < 40, `${durationMs} ms, ${sizes.length} packets`);
+      assert.ok(durationMs < 2_000 && sizes.length < 60, `${durationMs} ms, ${sizes.length} packets`);
     }
   });
 
@@ -73,7 +80,7 @@ describe("ProbeRounds", () => {
       size <= 1300 ? REPLY : { kind: "error", code: "EMSGSIZE", mtu: 1300 },
     );
     const { pathMtu, full } = await run();
-    assert.deepEqual([pathMtu, full?.error?.mtu, sizes.length], [1300, 1300, 16]);
+    assert.deepEqual([pathMtu, full?.error?.mtu, sizes.length], [1300, 1300, 16 + 20]);
   });
 
   it("does not take a burst of loss for a small MTU", async () => {

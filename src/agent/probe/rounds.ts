@@ -1,8 +1,18 @@
 /** Runs the rounds of `POST /probe`. All paths are probed at once, so a round takes about two seconds. */
-import type { EchoOutcome, Prober } from "../../linux/index.ts";
-import { type Clock, sleep } from "../../runtime/index.ts";
-import type { EchoError, EchoSummary, ProbeReport, ProbeResult } from "../../status/index.ts";
-import { echoRequest, type ProbeTarget, SMALL_BYTES } from "./addressing.ts";
+import type { Address } from "../../ip/index.ts";
+import type { EchoOutcome, PathProber } from "../../linux/index.ts";
+import { type Clock, errorMessage, Semaphore, sleep } from "../../runtime/index.ts";
+import type {
+  EchoError,
+  EchoSummary,
+  HostReport,
+  PodProbeResult,
+  ProbeReport,
+  ProbeResult,
+} from "../../status/index.ts";
+import { echoRequest, type Probe, type ProbeTarget, SMALL_BYTES } from "./addressing.ts";
+import type { KernelFindings } from "./host-checks.ts";
+import { type PodCandidates, type PodTarget, podProbe } from "./pod-targets.ts";
 import type { ProbeTargets } from "./targets.ts";
 
 /**
@@ -22,9 +32,25 @@ const YIELD_MS = 300;
 const SIZES_PER_STEP = 8;
 const SEARCH_STEPS = 4;
 
+/** A path that answers gets this series too, which measures its loss. */
+const BURST = { packets: 20, intervalMs: 15, waitMs: 1_000 };
+
+/** A host that ignores pings gets a TCP connection attempt, which ends with the last of them. */
+const CONNECT_TIMING = { delayMs: 800, waitMs: 950 };
+
+/** Pods on the same host answer at once, and most guessed addresses never do. */
+const OWN_POD_TIMING = { intervalMs: 50, waitMs: 150 };
+
+export interface HostSources {
+  readonly check: () => Promise<KernelFindings>;
+  readonly podCandidates: () => PodCandidates;
+}
+
 export interface ProbeRoundsDependencies {
   readonly node: string;
-  readonly prober: Prober;
+  readonly prober: PathProber;
+  /** The agents' HTTP port. */
+  readonly port: number;
   readonly clock: Clock;
   /** Ends a round early, when the agent stops. */
   readonly signal: AbortSignal;
@@ -34,6 +60,7 @@ type RoundTargets = Pick<ProbeTargets, "targets" | "omitted">;
 
 export class ProbeRounds {
   readonly #deps: ProbeRoundsDependencies;
+  readonly #podTurns = new Semaphore(1);
   #running: Promise<ProbeReport> | undefined;
 
   constructor(deps: ProbeRoundsDependencies) {
@@ -41,19 +68,37 @@ export class ProbeRounds {
   }
 
   /** Joins the round that is running, if there is one. */
-  run(targets: RoundTargets): Promise<ProbeReport> {
-    this.#running ??= this.#round(targets).finally(() => {
+  run(targets: RoundTargets, host?: HostSources): Promise<ProbeReport> {
+    this.#running ??= this.#round(targets, host).finally(() => {
       this.#running = undefined;
     });
     return this.#running;
   }
 
-  async #round({ targets, omitted }: RoundTargets): Promise<ProbeReport> {
+  /** Empty if the agent cannot probe. Requests take turns, so that they cannot crowd out the agent's own probes. */
+  pingPods(targets: readonly PodTarget[]): Promise<PodProbeResult[]> {
+    return this.#podTurns.run(() => this.#pingPods(targets));
+  }
+
+  async #pingPods(targets: readonly PodTarget[]): Promise<PodProbeResult[]> {
+    if (this.#deps.prober.whyUnavailable()) return [];
+    return Promise.all(
+      targets.map(async (target) => {
+        const { node, address, isGateway, isFromPods } = target;
+        const { received } = await this.#attempt(target, SMALL_BYTES, SMALL_TIMING);
+        return { node, address: address.text, isGateway, isFromPods, answered: received > 0 };
+      }),
+    );
+  }
+
+  async #round({ targets, omitted }: RoundTargets, sources: HostSources | undefined): Promise<ProbeReport> {
     const { node, prober, clock } = this.#deps;
     const startedAt = clock.now();
     const start = clock.elapsed();
     const unavailable = prober.whyUnavailable();
     const results = unavailable ? [] : await Promise.all(targets.map((target) => this.#probe(target)));
+    // This comes last, so that it sees the probes that the barrier has dropped.
+    const host = sources && (await this.#checkHost(sources, unavailable === undefined));
     return {
       node,
       startedAt,
@@ -61,27 +106,76 @@ export class ProbeRounds {
       unavailable,
       results,
       omitted,
+      host,
     };
+  }
+
+  async #checkHost({ check, podCandidates }: HostSources, canProbe: boolean): Promise<HostReport> {
+    const answering = async (addresses: readonly Address[]) => {
+      const pings = addresses.map(async (address) => {
+        const { received } = await this.#attempt(podProbe(address), SMALL_BYTES, OWN_POD_TIMING);
+        return received > 0 ? [address.text] : [];
+      });
+      return (await Promise.all(pings)).flat();
+    };
+    try {
+      const { attachedPods, ...findings } = await check();
+      const { seen, guessed, taken } = canProbe ? podCandidates() : { seen: [], guessed: [], taken: [] };
+      const known = await answering(seen);
+      const pods = known.length > 0 || attachedPods === 0 ? known : await answering(guessed);
+      const silentPods = [...seen, ...taken].flatMap(({ text }) => (known.includes(text) ? [] : text));
+      return {
+        ...findings,
+        pods,
+        silentPods,
+        arePodsSilent: attachedPods > 0 && seen.length > 0 && pods.length === 0,
+      };
+    } catch (error) {
+      return { lookups: 0, faults: [], pods: [], error: `cannot ask the kernel: ${errorMessage(error)}` };
+    }
   }
 
   /** Attempts are counted and have no common deadline, so a busy agent is slower but reports no false loss. */
   async #probe(target: ProbeTarget): Promise<ProbeResult> {
-    const { path, node, via, address, source, mtu } = target;
+    const { path, node, via, address, source } = target;
     if (target.yields) await sleep(this.#deps.clock, YIELD_MS);
+    const answered = new AbortController();
+    const connects = this.#connect(target, answered.signal);
     const small = await this.#attempt(target, SMALL_BYTES, SMALL_TIMING);
     const router = path === "direct" ? this.#deps.prober.gatewayTo(address)?.text : undefined;
     const result = { path, node, via, address: address.text, source: source?.text, router, small };
-    if (small.rttMs === undefined) return result;
-    const waitMs = Math.min(1_000, 200 + 2 * small.rttMs);
+    if (small.rttMs === undefined) return (await connects) ? { ...result, connects: true } : result;
+    answered.abort();
+    const sizes = await this.#probeSizes(target, Math.min(1_000, 200 + 2 * small.rttMs));
+    return { ...result, ...sizes, burst: await this.#burst(target) };
+  }
+
+  async #connect(target: Probe, signal: AbortSignal): Promise<boolean> {
+    const { prober, port, clock } = this.#deps;
+    await sleep(clock, CONNECT_TIMING.delayMs, signal).catch(() => {});
+    return !signal.aborted && prober.connect({ ...echoRequest(target, CONNECT_TIMING.waitMs), port }, signal);
+  }
+
+  async #probeSizes(target: ProbeTarget, waitMs: number): Promise<Pick<ProbeResult, "full" | "pathMtu">> {
+    const { mtu } = target;
     const full = await this.#attempt(target, mtu, { intervalMs: waitMs / 2, waitMs: waitMs + 200 });
-    if (full.received > 0) return { ...result, full };
+    if (full.received > 0) return { full };
     const pathMtu = await this.#search(target, full.error?.mtu, waitMs);
-    if (pathMtu < mtu) return { ...result, full, pathMtu };
-    return { ...result, full: { size: mtu, sent: full.sent + 1, received: 1 } };
+    return pathMtu < mtu ? { full, pathMtu } : { full: { size: mtu, sent: full.sent + 1, received: 1 } };
+  }
+
+  async #burst(target: Probe): Promise<ProbeResult["burst"]> {
+    const pending: Promise<EchoOutcome>[] = [];
+    while (pending.length < BURST.packets && !this.#deps.signal.aborted) {
+      pending.push(this.#echo(target, SMALL_BYTES, BURST.waitMs));
+      await sleep(this.#deps.clock, BURST.intervalMs);
+    }
+    const { sent, received } = summarize(SMALL_BYTES, await Promise.all(pending));
+    return { sent, received };
   }
 
   /** Sends packets at intervals until one is answered. A late reply to an earlier packet still counts. */
-  async #attempt(target: ProbeTarget, size: number, timing: typeof SMALL_TIMING): Promise<EchoSummary> {
+  async #attempt(target: Probe, size: number, timing: typeof SMALL_TIMING): Promise<EchoSummary> {
     const { intervalMs, waitMs } = timing;
     const answered = new AbortController();
     const pending: Promise<EchoOutcome>[] = [];
@@ -118,7 +212,7 @@ export class ProbeRounds {
     return passes;
   }
 
-  #echo(target: ProbeTarget, size: number, timeoutMs: number, signal?: AbortSignal) {
+  #echo(target: Probe, size: number, timeoutMs: number, signal?: AbortSignal) {
     return this.#deps.prober.echo(echoRequest(target, timeoutMs, size), signal);
   }
 }

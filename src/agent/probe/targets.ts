@@ -111,7 +111,7 @@ export function probeTargets(plan: Plan, host: ProbingHost): ProbeTargets {
  * Takes evenly spaced items, starting at an offset that differs between nodes. Together the nodes cover every
  * item, and each node repeats its own choice, so that a finding does not come and go.
  */
-function sample<T>(items: readonly T[], count: number, offset: number): readonly T[] {
+export function sample<T>(items: readonly T[], count: number, offset: number): readonly T[] {
   if (items.length <= count) return items;
   const indexes = Array.from({ length: count }, (_, i) => offset + Math.floor((i * items.length) / count));
   return indexes.flatMap((index) => items[index % items.length] ?? []);

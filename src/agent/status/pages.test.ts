@@ -21,6 +21,7 @@ const SOURCES: RouteSources = {
   status: () => STATUS,
   live: { status: async () => ({ now: 7 }) as LiveStatus, metrics: async () => "" },
   probe: async () => ({ node: "a1", startedAt: 0, durationMs: 0, results: [], omitted: 0 }),
+  pingPods: async () => [],
   graph: () => textPage(200, "a1"),
 };
 

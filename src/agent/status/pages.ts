@@ -1,6 +1,6 @@
 /** The agent's HTTP routes, and who may use them. */
 import { type Address, parseAddress } from "../../ip/index.ts";
-import type { AgentReport, AgentStatus, ProbeReport } from "../../status/index.ts";
+import type { AgentReport, AgentStatus, PodProbeResult, ProbeReport } from "../../status/index.ts";
 import {
   type HttpOptions,
   healthPage,
@@ -21,6 +21,7 @@ export interface RouteSources {
   readonly live: Pick<LiveReader, "status" | "metrics">;
   /** Returns undefined until the agent has a plan. */
   readonly probe: () => Promise<ProbeReport> | undefined;
+  readonly pingPods: (addresses: readonly Address[]) => Promise<PodProbeResult[]> | undefined;
   readonly graph: PageHandler;
 }
 
@@ -32,9 +33,11 @@ const LOOPBACK_ADDRESS = /^(::1|(::ffff:)?127(\.\d+){3})$/;
 /** The port is not checked, because a port-forward may listen on any. */
 const LOOPBACK_HOST = /^(localhost|127(\.\d+){3}|\[::1\])(:\d+)?$/i;
 
+const MAX_PINGED_PODS = 64;
+
 const STARTING = ["start: the agent is starting"];
 
-export function agentRoutes({ status, live, probe, graph }: RouteSources): Routes {
+export function agentRoutes({ status, live, probe, pingPods, graph }: RouteSources): Routes {
   const readiness = () => healthPage(status()?.notReady ?? STARTING);
   return {
     pages: {
@@ -55,6 +58,11 @@ export function agentRoutes({ status, live, probe, graph }: RouteSources): Route
       "/probe": loopbackOnly(async () => {
         const report = await probe();
         return report === undefined ? readiness() : jsonPage(report);
+      }),
+      "/probe/pods": loopbackOnly(async ({ query }) => {
+        const addresses = query.getAll("address").flatMap((text) => parseAddress(text) ?? []);
+        const results = await pingPods(addresses.slice(0, MAX_PINGED_PODS));
+        return results === undefined ? readiness() : jsonPage({ results });
       }),
     },
   };
@@ -113,6 +121,6 @@ function clientAddress({ remoteAddress = "" }: PageRequest): Address | undefined
   return parseAddress(remoteAddress.replace(/^::ffff:(?=\d+\.)|%.*$/g, ""));
 }
 
-function jsonPage(value: AgentReport | ProbeReport): Page {
+function jsonPage(value: AgentReport | ProbeReport | { results: PodProbeResult[] }): Page {
   return { status: 200, type: "application/json", body: `${JSON.stringify(value)}\n` };
 }

@@ -88,10 +88,10 @@ export class Detector {
     this.#changingAt = NEVER;
   }
 
-  receive(from: string, { type, isRepairing = false }: Message, now: number): void {
+  receive(from: string, { type, isRepairing = false, isDiverted }: Message, now: number): void {
     this.#lan.receive(type, now);
     for (const witness of this.#witnesses.all)
-      if (this.#agentOf(witness) === from) witness.agentHeard(isRepairing, now);
+      if (this.#agentOf(witness) === from && !isDiverted) witness.agentHeard(isRepairing, now);
     if (from !== this.#context.leader || (type !== "ack" && type !== "changing")) return;
     this.#lan.leaderRepliedAt = now;
     if (type === "changing") this.#changingAt = now;

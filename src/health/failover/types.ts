@@ -116,6 +116,8 @@ export interface Message {
   readonly youLead: boolean;
   /** Whether the sender's routes may be missing, so that it is itself the cause of lost probes. */
   readonly isRepairing?: boolean | undefined;
+  /** Whether another program diverts the sender's replies to the recipient's probes. No new leader would help. */
+  readonly isDiverted?: boolean | undefined;
 }
 
 /**

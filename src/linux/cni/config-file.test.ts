@@ -44,6 +44,17 @@ test("reading a missing file returns undefined and creates nothing", async () =>
   assert.throws(() => statSync(net));
 });
 
+test("finds the file that a runtime would use instead, unless that one runs our plugins", async () => {
+  const file = createCniFile({ path });
+  await file.write(state);
+  for (const name of ["20-later.conflist", "00-ignored.conflist.bak"]) writeFileSync(join(net, name), "{}");
+  assert.equal(await file.earlierFile?.(), undefined);
+  writeFileSync(join(net, "10-flannel.conflist"), "not even JSON");
+  assert.equal(await file.earlierFile?.(), join(net, "10-flannel.conflist"));
+  writeFileSync(join(net, "00-multus.conf"), '{"type": "multus-shim"}');
+  assert.equal(await file.earlierFile?.(), undefined);
+});
+
 test("writes the default configuration with mode 0644 and leaves no temporary file", async () => {
   const file = createCniFile({ path });
   assert.equal(await file.write(state), true);

@@ -1,7 +1,7 @@
 /** Maintains kg's part of the CNI configuration file: the host-local ranges and the pod MTU. */
 import { createHash } from "node:crypto";
-import { readFile, rm, stat } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { readdir, readFile, rm, stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Prefix, parsePrefix } from "../../ip/index.ts";
 import type { CniState } from "../../mesh/index.ts";
@@ -77,6 +77,7 @@ export function createCniFile(options: CniFileOptions = {}): CniFile {
       if (isOwn) await storeChecksum(checksum, path, desired);
       return true;
     },
+    earlierFile: () => findEarlierFile(path),
     remove: async () => {
       const text = await readText(path);
       if (text === undefined) return "missing";
@@ -105,6 +106,18 @@ export async function adoptKiloCniFile(path: string, stateFolder: string): Promi
   await writeText(path, desired);
   await storeChecksum(new CniFileChecksum(stateFolder, path), path, desired);
   return true;
+}
+
+/** Runtimes use the first file by name. Multus and Istio put theirs first on purpose, and still run our plugins. */
+async function findEarlierFile(path: string): Promise<string | undefined> {
+  const names = await readdir(dirname(path)).catch((): string[] => []);
+  const [first] = names.filter((name) => /\.(conf|conflist|json)$/.test(name)).sort();
+  if (first === undefined || first >= basename(path)) return undefined;
+  const file = join(dirname(path), first);
+  const content = await readText(file).catch(() => "");
+  const delegates =
+    content === undefined || content.includes(`"${POD_BRIDGE}"`) || content.includes('"multus');
+  return delegates ? undefined : file;
 }
 
 /** Whether some version of kg wrote the whole file and it has not been edited since. */

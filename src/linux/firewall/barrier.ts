@@ -66,6 +66,10 @@ export function barrierChains(
       ),
     ),
     rule("fib saddr type local jump host_exceptions", "the host's own packets"),
+    // A rule ends at a full set, so the drop is a rule of its own.
+    ...families.map(({ notTo, noteDropped }) =>
+      rule(`${notTo("absent_internal")} ${noteDropped}`, "unexpected drops, for kgctl doctor"),
+    ),
     drop,
   ];
   const hostExceptions = [

@@ -58,6 +58,11 @@ export function kernelSetName(set: AnySetName, family: Family): string {
   return `${set}${family}`;
 }
 
+/** The set in which the barrier notes the destinations of the packets that it drops. */
+export function droppedSetName(family: Family): string {
+  return `dropped${family}`;
+}
+
 /** Expressions that match a packet's source, destination or next hop against a set, for one address family. */
 function matchesFor(family: Family) {
   const ip = IP_KEYWORD[family];
@@ -70,6 +75,7 @@ function matchesFor(family: Family) {
     notTo: match(`${ip} daddr !=`),
     via: match(`rt ${ip} nexthop`),
     notVia: match(`rt ${ip} nexthop !=`),
+    noteDropped: `update @${droppedSetName(family)} { ${ip} daddr }`,
   };
 }
 

@@ -12,7 +12,7 @@ import {
   parsePrefix,
 } from "../../ip/index.ts";
 import { ALL_SET_NAMES, type AnySetName, type Firewall, groupBy, SET_NAMES } from "../../mesh/index.ts";
-import { type FixedChain, IP_KEYWORD, kernelSetName, type TableLinks } from "./chain.ts";
+import { droppedSetName, type FixedChain, IP_KEYWORD, kernelSetName, type TableLinks } from "./chain.ts";
 import { FirewallError } from "./errors.ts";
 import { fixedChains } from "./rules.ts";
 import { readSettings, SETTINGS_CHAIN } from "./settings.ts";
@@ -57,8 +57,9 @@ export function readFirewall(entries: readonly ListingEntry[]): ListedTable | un
   const { settings, links } = readSettings(commentsOf(SETTINGS_CHAIN));
   const firewall = { sets, ...settings };
   const listed = chains.map((chain) => listedChainKey(chain, commentsOf(chain.name)));
+  const isPlanned = ({ name }: ListingEntry) => FAMILIES.every((family) => name !== droppedSetName(family));
   const isIntact =
-    entriesOfKind(entries, "set").length === Object.keys(sets).length * FAMILIES.length &&
+    entriesOfKind(entries, "set").filter(isPlanned).length === Object.keys(sets).length * FAMILIES.length &&
     fixedChains(firewall, links).map(expectedChainKey).sort().join() === listed.sort().join();
   return isIntact ? { firewall, links } : undefined;
 }

@@ -1,7 +1,15 @@
 /** Renders input for `nft -f -`. */
 import { comparePrefixes, FAMILIES, type Family, type Prefix } from "../../ip/index.ts";
 import { type Firewall, type SetChange, setsOf } from "../../mesh/index.ts";
-import { type FixedChain, type Hook, IP_KEYWORD, kernelSetName, TABLE, type TableLinks } from "./chain.ts";
+import {
+  droppedSetName,
+  type FixedChain,
+  type Hook,
+  IP_KEYWORD,
+  kernelSetName,
+  TABLE,
+  type TableLinks,
+} from "./chain.ts";
 import { fixedChains, VXLAN_LOCK, VXLAN_LOCK_TABLE } from "./rules.ts";
 
 const REMOVE_VXLAN_LOCK = [`add table ${VXLAN_LOCK_TABLE}`, `delete table ${VXLAN_LOCK_TABLE}`];
@@ -18,6 +26,7 @@ export function renderTable(firewall: Firewall, links: TableLinks): string {
     ...setsOf(firewall).flatMap(([name, prefixes]) =>
       FAMILIES.flatMap((family) => renderSet(kernelSetName(name, family), family, prefixes)),
     ),
+    ...(firewall.controlPlanePorts ? FAMILIES.flatMap(renderDroppedSet) : []),
     ...renderChains(fixedChains(firewall, links)),
     "}",
     ...REMOVE_VXLAN_LOCK,
@@ -49,6 +58,11 @@ function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): s
     ...(elements.length === 0 ? [] : [`    elements = { ${elements.join(", ")} }`]),
     "  }",
   ];
+}
+
+function renderDroppedSet(family: Family): string[] {
+  const lines = [`typeof ${IP_KEYWORD[family]} daddr`, "size 64", "flags dynamic,timeout", "timeout 10s"];
+  return [`  set ${droppedSetName(family)} {`, ...lines.map((line) => `    ${line}`), "  }"];
 }
 
 function renderChains(chains: readonly FixedChain[]): string[] {

@@ -139,7 +139,8 @@ class Host implements HostDriver {
   }
 
   async facts(): Promise<HostFacts> {
-    return readFacts(this.#socket, this.#links);
+    const earlierCniFile = await this.#cni?.earlierFile?.();
+    return { ...readFacts(this.#socket, this.#links), ...(earlierCniFile && { earlierCniFile }) };
   }
 
   pathMtus(addresses: readonly Address[]): readonly (PathMtu | undefined)[] {

@@ -12,8 +12,7 @@ import { readForeignRules } from "../routes/rules.ts";
 
 /** Throws NetlinkError. */
 export function readFacts(socket: NetlinkSocket, names: LinkNames): HostFacts {
-  const addresses = listAddresses(socket);
-  const links = listLinks(socket).map((link) => toFact(link, addresses));
+  const links = readLinks(socket);
   const linkNames = new Map(links.map(({ index, name }) => [index, name]));
   const routes = listForeignRoutes(socket);
   return {
@@ -24,6 +23,12 @@ export function readFacts(socket: NetlinkSocket, names: LinkNames): HostFacts {
       rules: readForeignRules(socket, names),
     },
   };
+}
+
+/** Throws NetlinkError. */
+export function readLinks(socket: NetlinkSocket): LinkFact[] {
+  const addresses = listAddresses(socket);
+  return listLinks(socket).map((link) => toFact(link, addresses));
 }
 
 /** Whether this network namespace forwards IPv4 packets. */

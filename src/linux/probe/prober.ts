@@ -161,7 +161,8 @@ class SocketProber implements PathProber {
     if (typeof through !== "string") {
       if (!("lan" in through)) return route.gateway?.text === through.text;
       return route.gateway === undefined
-        ? route.link !== undefined
+        ? // This host would answer itself.
+          route.link !== undefined && !this.#routes.usesLink(route, "lo")
         : this.#routes.usesLink(route, through.lan);
     }
     return this.#routes.usesLink(route, through === "mesh" ? (this.#options.meshLink ?? "") : through);

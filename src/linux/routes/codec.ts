@@ -44,7 +44,7 @@ const RTA_PREFSRC = 7;
 export const RTA_METRICS = 8;
 export const RTA_MULTIPATH = 9;
 const RTA_CACHEINFO = 12;
-const RTA_TABLE = 15;
+export const RTA_TABLE = 15;
 const RTA_VIA = 18;
 const RTA_PREF = 20;
 const RTAX_LOCK = 1;
@@ -52,6 +52,12 @@ const RTAX_MTU = 2;
 const RTN_UNSPEC = 0;
 const RTN_UNICAST = 1;
 const RTN_UNREACHABLE = 7;
+const OTHER_TYPES: Readonly<Record<number, string>> = {
+  2: "local",
+  6: "blackhole",
+  8: "prohibit",
+  9: "throw",
+};
 const RTNH_F_DEAD = 0x1;
 const RTNH_F_ONLINK = 0x4;
 const RTM_F_CLONED = 0x200;
@@ -73,6 +79,8 @@ export interface KernelRoute {
   readonly protocol: number;
   /** `other`: blackhole, prohibit, local, … */
   readonly kind: "unicast" | "unreachable" | "other";
+  /** For `other`, the name in `ip route`. */
+  readonly type?: string | undefined;
   /** The interface index. Undefined if the route has no link or has several next hops. */
   readonly link?: number | undefined;
   readonly gateway?: Address | undefined;
@@ -182,6 +190,7 @@ export function parseRoute(message: NetlinkMessage): KernelRoute | undefined {
     metric: metricFromKernel(family, attributes.priority ?? 0),
     protocol: payload[5] ?? 0,
     kind,
+    ...(kind === "other" && { type: OTHER_TYPES[payload[7] ?? 0] }),
     // The kernel reports the loopback link for unreachable IPv6 routes.
     link: kind === "unicast" ? attributes.link : undefined,
     gateway: attributes.gateway,

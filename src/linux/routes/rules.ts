@@ -44,6 +44,7 @@ const FRA_SPORT_RANGE = 23;
 const FRA_DPORT_RANGE = 24;
 const IPPROTO_UDP = 17;
 const FR_ACT_TO_TBL = 1;
+const DROP_ACTIONS: Readonly<Record<number, string>> = { 6: "blackhole", 7: "unreachable", 8: "prohibit" };
 const FIB_RULE_INVERT = 0x2;
 const RULE_HEADER = 12;
 
@@ -70,6 +71,8 @@ const LOOPBACK = "lo";
 export interface KernelRule extends Omit<ForeignRule, "inputLink">, Pick<Rule, "udpPort" | "sourcePort"> {
   /** 0 if the kernel reports none. */
   readonly protocol: number;
+  /** Set on a rule that drops packets instead of looking up a table. */
+  readonly action?: string | undefined;
 }
 
 /** Throws NetlinkError. */
@@ -144,6 +147,7 @@ export function parseRule(message: NetlinkMessage): KernelRule | undefined {
   const sourcePorts = readU32(attributes.get(FRA_SPORT_RANGE));
   const suppressLength = readU32(attributes.get(FRA_SUPPRESS_PREFIXLEN)) ?? NOT_SUPPRESSED;
   const otherSelector = findOtherSelector(payload, attributes);
+  const action = DROP_ACTIONS[payload[7] ?? 0];
   return {
     family,
     priority: readU32(attributes.get(FRA_PRIORITY)) ?? 0,
@@ -155,6 +159,7 @@ export function parseRule(message: NetlinkMessage): KernelRule | undefined {
     table: readU32(attributes.get(FRA_TABLE)) ?? payload[4] ?? 0,
     ...(suppressLength !== NOT_SUPPRESSED && { suppressLength }),
     ...(otherSelector && { otherSelector }),
+    ...(action && { action }),
     protocol: attributes.get(FRA_PROTOCOL)?.[0] ?? 0,
   };
 }
@@ -193,7 +198,8 @@ function isPlain({ payload }: NetlinkMessage): boolean {
   return tos === 0 && action === FR_ACT_TO_TBL && !isInverted(payload) && hasOnlyKnown;
 }
 
-function listRules(socket: NetlinkSocket, selects = (_message: NetlinkMessage) => true): KernelRule[] {
+/** Throws NetlinkError. */
+export function listRules(socket: NetlinkSocket, selects = (_message: NetlinkMessage) => true): KernelRule[] {
   return FAMILIES.flatMap((family) => {
     const payload = ruleHeader(familyNumber(family), 0, 0, 0).finish();
     try {

@@ -95,6 +95,10 @@ describe("broken paths", { concurrency: true }, () => {
       await kgctlOutput(network.lab, "status", "-o", "json"),
     );
     assert.deepEqual([...new Set(brokenPaths.map(({ kind }) => kind))], ["tunnel"]);
+    assert.match(await kgctlOutput(network.lab, "status"), /^Tunnels: +1 broken$/m);
+    const trace = await kgctlOutput(network.lab, "trace", "a1", "b1");
+    assert.match(trace, /^Planned path from Node a1/);
+    assert.match(trace, /^ +Node a1 +Node b1 +WireGuard \(broken\)/m);
     await heal();
     await untilBroken(network, "b1", []);
     assert.match(network.log("b1"), /a path works again.*Node\/a1/);

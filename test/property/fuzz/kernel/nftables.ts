@@ -148,6 +148,8 @@ const STATEMENTS: readonly (readonly [string, (...words: string[]) => Expression
   [String.raw`jump (\w+)`, (chain) => (packet, ruleset) => ruleset.jump(chain, packet) ?? true],
   [String.raw`goto (\w+)`, (chain) => (packet, ruleset) => ruleset.jump(chain, packet) ?? "return"],
   ["counter|notrack", () => () => true],
+  // No rule reads these sets.
+  [String.raw`update @dropped[46] \{ ip6? daddr \}`, () => () => true],
   // The clamp changes only TCP options.
   [String.raw`tcp flags & \(syn \| rst\) == syn jump mss_clamp`, () => () => true],
 ];
