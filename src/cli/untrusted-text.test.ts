@@ -34,6 +34,7 @@ describe("kgctl, with dangerous text in the cluster", () => {
     "status",
     "status -o json",
     "doctor",
+    "connectivity test --timeout=1ms",
     "trace east-1 peer/lap",
     "graph",
     "graph -o mermaid",
@@ -79,7 +80,9 @@ describe("kgctl, with dangerous text in the cluster", () => {
   }
 
   it("is tried with every command that reads a cluster and ends by itself", () => {
-    const untried = Object.keys(COMMANDS).filter((name) => !LINES.some((line) => line.startsWith(name)));
+    const untried = Object.keys(COMMANDS).filter(
+      (name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)),
+    );
     assert.deepEqual(untried, ["dashboard", "connect", "completion", "version"]);
   });
 

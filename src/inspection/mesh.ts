@@ -285,11 +285,13 @@ function trimNode(node: RawObject): RawObject {
   const managedFields = [{ time: checkInEntry(node)?.time, fieldsV1: CHECK_IN_FIELDS }];
   const metadata = { ...node.metadata, managedFields };
   const { addresses, conditions, nodeInfo } = fieldsOf(node.status);
-  const ready = itemsOf(conditions).filter((each) => fieldsOf(each).type === "Ready");
+  const kept = itemsOf(conditions).filter((each) =>
+    /^(Ready|NetworkUnavailable)$/.test(`${fieldsOf(each).type}`),
+  );
   return {
     ...node,
     metadata,
-    status: { addresses, conditions: ready, nodeInfo: { bootID: fieldsOf(nodeInfo).bootID } },
+    status: { addresses, conditions: kept, nodeInfo: { bootID: fieldsOf(nodeInfo).bootID } },
   };
 }
 

@@ -2,7 +2,7 @@
 import type { LocationSummary, NodeSummary, PeerSummary, Tunnel } from "../../status/cluster/index.ts";
 import { agoText, numberText } from "./format.ts";
 import type { MeshIndex } from "./mesh-index.ts";
-import { agentStateOf, presentStates, roleOf, toneOf } from "./states.ts";
+import { agentStateOf, presentStates, roleOf, toneOf, tunnelVerdicts, verdictOf } from "./states.ts";
 import { Badge, Muted } from "./widgets.tsx";
 
 /** @param of the node whose agent reported the state. The age of an old or overdue answer is shown. */
@@ -52,25 +52,16 @@ export function AgentState({ node }: { node: NodeSummary }) {
   return <State state={agentStateOf(node)} of={node} />;
 }
 
-export function PeerState({ peer, index }: { peer: PeerSummary; index: MeshIndex }) {
-  if (peer.excludedBecause !== undefined) return <State state="excluded" />;
-  return (
-    <TunnelCounts counts={peer.tunnels} broken={index.brokenTunnelCount({ kind: "Peer", name: peer.name })} />
+export function PeerState({ peer }: { peer: PeerSummary }) {
+  return peer.excludedBecause === undefined ? (
+    <Counts counts={tunnelVerdicts(peer)} />
+  ) : (
+    <State state="excluded" />
   );
 }
 
-/** A broken tunnel is still counted under the state of its session, which may be `active`. */
-export function TunnelCounts({ counts, broken }: { counts: PeerSummary["tunnels"]; broken: number }) {
-  return (
-    <span class="badges">
-      <Counts counts={counts} />
-      {broken > 0 && <Badge tone="error">{numberText(broken)} of them broken</Badge>}
-    </span>
-  );
-}
-
-export function TunnelState({ tunnel, index }: { tunnel: Tunnel; index: MeshIndex }) {
-  return <State state={index.tunnelState(tunnel)} />;
+export function TunnelState({ tunnel }: { tunnel: Tunnel }) {
+  return <State state={verdictOf(tunnel)} />;
 }
 
 export function Role({ node }: { node: NodeSummary }) {

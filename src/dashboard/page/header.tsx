@@ -8,7 +8,7 @@ import { countText } from "./format.ts";
 import { type Theme, useKeyDown, usePage } from "./hooks.ts";
 import type { MeshIndex } from "./mesh-index.ts";
 import type { Result } from "./search.ts";
-import type { Tone } from "./states.ts";
+import { type Tone, tunnelVerdicts } from "./states.ts";
 import { select } from "./view-state.ts";
 import { Ago, Badge, Icon, IconButton, Muted, Notice, ReadingNotice } from "./widgets.tsx";
 
@@ -105,7 +105,7 @@ function Summary({ index }: { index: MeshIndex }) {
         <Muted>Agents</Muted> <AgentCounts index={index} />
       </span>
       <span class="badges">
-        <Muted>Tunnels</Muted> <Counts counts={summary.tunnels} />
+        <Muted>Tunnels</Muted> <Counts counts={tunnelVerdicts(summary)} />
       </span>
       {brokenPaths.length + findings.length > 0 && (
         <button

@@ -73,20 +73,6 @@ describe("the dashboard's index of a status", () => {
     assert.equal(fullMesh.tunnelOwner({ kind: "Location", name: "a" }), undefined);
   });
 
-  it("shows a tunnel as broken only if an end reports it, and counts it once", () => {
-    const index = indexOf({
-      brokenPaths: [broken("tunnel", "b1", A1), broken("tunnel", "a1", B1), broken("next-hop", "a1", A2)],
-    });
-    assert.deepEqual(
-      TUNNELS.map((each) => index.tunnelState(each)),
-      ["broken", "active", "active"],
-    );
-    assert.deepEqual(
-      [A1, A2, PEER].map((end) => index.brokenTunnelCount(end)),
-      [1, 0, 0],
-    );
-  });
-
   it("finds the broken paths of a selection and on a trace", () => {
     const brokenPaths = [
       broken("forwarded", "a2", B1, "a1"),

@@ -23,8 +23,6 @@ export class MeshIndex {
   /** The Peers of each joined cluster. */
   readonly clusters: ReadonlyMap<string, readonly PeerSummary[]>;
   readonly staleNodes: readonly NodeSummary[];
-  readonly #brokenTunnels: ReadonlySet<string>;
-  readonly #brokenEnds: ReadonlyMap<string, readonly string[]>;
 
   constructor(status: ClusterStatus) {
     this.status = status;
@@ -33,15 +31,6 @@ export class MeshIndex {
     this.locations = new Map(status.locations.map((location) => [location.name, location]));
     this.clusters = groupBy(status.peers, ({ cluster }) => cluster);
     this.staleNodes = status.nodes.filter(({ staleSeconds }) => staleSeconds !== undefined);
-    this.#brokenTunnels = new Set(
-      status.brokenPaths?.flatMap(({ kind, from, to }) =>
-        kind === "tunnel" ? pairKey(nodeEnd(from), to) : [],
-      ),
-    );
-    this.#brokenEnds = groupBy(
-      [...this.#brokenTunnels].flatMap((pair) => pair.split(" ")),
-      (end) => end,
-    );
   }
 
   has(selection: Selection): boolean {
@@ -76,15 +65,6 @@ export class MeshIndex {
       ({ kind, name }) => kind === "Peer" || this.nodes.get(name)?.role === "leader",
     );
     return selection.kind === "Tunnel" || b === undefined ? a : undefined;
-  }
-
-  /** A session outlives its path by up to three minutes, so a reported broken path takes precedence. */
-  tunnelState({ state, ends: [a, b] }: Tunnel): Tunnel["state"] | "broken" {
-    return this.#brokenTunnels.size > 0 && this.#brokenTunnels.has(pairKey(a, b)) ? "broken" : state;
-  }
-
-  brokenTunnelCount(end: End): number {
-    return this.#brokenEnds.get(selectionKey(end))?.length ?? 0;
   }
 
   brokenPathsOf(selection: Selection): ReportedPath[] {

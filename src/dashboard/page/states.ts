@@ -1,5 +1,5 @@
 /** How the states that kgctl reports look, and in which order they are listed. Pure. */
-import type { NodeSummary } from "../../status/cluster/index.ts";
+import type { NodeSummary, Tunnel, TunnelVerdict } from "../../status/cluster/index.ts";
 
 const URGENCY = { ok: 0, neutral: 0, outdated: 1, unknown: 2, warning: 3, error: 4 } as const;
 
@@ -8,7 +8,7 @@ export type Tone = keyof typeof URGENCY;
 /** The states of agents, standbys, tunnels, Services and members. */
 const STATES: readonly (readonly [Tone, readonly string[]])[] = [
   ["ok", ["ready", "active", "Ready", "accepted", "reachable", "written", "up"]],
-  ["neutral", ["idle", "not asked yet", "Unmanaged", "left", "evicted", "absent"]],
+  ["neutral", ["idle", "offline", "not asked yet", "Unmanaged", "left", "evicted", "absent"]],
   ["unknown", ["unknown"]],
   ["error", ["not-ready", "excluded", "stale", "missing", "broken", "Failed", "Invalid"]],
 ];
@@ -30,6 +30,14 @@ export function presentStates(counts: Readonly<Record<string, number>>): [string
 
 export function worstUrgency(counts: Readonly<Record<string, number>>): number {
   return Math.max(0, ...presentStates(counts).map(([state]) => urgencyOf(state)));
+}
+
+export function tunnelVerdicts({ tunnels, tunnelVerdicts }: Pick<NodeSummary, "tunnels" | "tunnelVerdicts">) {
+  return tunnelVerdicts ?? tunnels ?? {};
+}
+
+export function verdictOf({ state, verdict }: Tunnel): TunnelVerdict {
+  return verdict ?? state;
 }
 
 export function roleOf({ role, standby }: NodeSummary): string {

@@ -97,6 +97,7 @@ export class LiveDoctor {
           return agents.withoutRequest(node) ?? NOT_ASKED;
         },
         readiness: (node) => agents.readiness(node),
+        pingPods: (node, addresses) => queue.run(() => agents.pingPods(node, addresses)),
         probe: async (node) => {
           const reply = await queue.run(() => agents.probe(node));
           this.#mesh.addProbe(node, reply);

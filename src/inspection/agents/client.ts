@@ -11,12 +11,19 @@ import {
   isNotFound,
   type KubeClient,
 } from "../../kube/index.ts";
-import { portForward } from "../../kube/port-forward/index.ts";
+import { type PodPort, portForward } from "../../kube/port-forward/index.ts";
 import { errorMessage, Semaphore, systemClock, withTimeout } from "../../runtime/index.ts";
 import { type AgentReply, type NoAnswer, noAnswer } from "../../status/cluster/index.ts";
 import type { AgentReport, ProbeReport } from "../../status/index.ts";
 import { type AgentPod, type AgentPods, type DaemonSetName, listAgentPods } from "./pods.ts";
-import { type AgentResponse, type Parsed, parseProbe, parseReadiness, parseStatus } from "./responses.ts";
+import {
+  type AgentResponse,
+  type Parsed,
+  parsePodProbe,
+  parseProbe,
+  parseReadiness,
+  parseStatus,
+} from "./responses.ts";
 
 /** A probe round mostly waits, so 100 nodes should probe at once. macOS allows 256 open files by default. */
 const CONCURRENT_REQUESTS = 128;
@@ -76,6 +83,12 @@ export class Agents {
     return this.#ask(node, "POST", "/probe", parseProbe);
   }
 
+  /** Makes the agent ping these pods. */
+  pingPods(node: string, addresses: readonly string[]) {
+    const query = new URLSearchParams(addresses.map((address): [string, string] => ["address", address]));
+    return this.#ask(node, "POST", `/probe/pods?${query}`, parsePodProbe);
+  }
+
   /** The reasons why the agent is not ready. Agents without /status have this route too. */
   readiness(node: string): Promise<AgentReply<readonly string[]>> {
     return this.#ask(node, "GET", "/readyz", parseReadiness);
@@ -106,7 +119,7 @@ export class Agents {
     try {
       const { sentAt, receivedAt, ...response } = await this.#queue.run(() =>
         withTimeout({ clock: systemClock, milliseconds, reason, signal }, (limit) =>
-          exchange(this.#client, pod, { method, path }, limit),
+          requestPod(this.#client, pod, { method, path }, limit),
         ),
       );
       const parsed = parse(response);
@@ -121,10 +134,11 @@ export class Agents {
 
 class ResponseTooLarge extends Error {}
 
-async function exchange(
-  client: Client,
-  pod: AgentPod,
-  target: { readonly method: string; readonly path: string },
+/** Sends one HTTP request to a pod's loopback address. */
+export async function requestPod(
+  client: Pick<KubeClient, "prepareWebSocket">,
+  pod: PodPort,
+  { body, ...target }: { readonly method: string; readonly path: string; readonly body?: string },
   signal: AbortSignal,
 ) {
   const stream = await portForward(client, pod, signal);
@@ -132,7 +146,7 @@ async function exchange(
     const sentAt = systemClock.now();
     const outgoing = request({ ...target, port: pod.port, createConnection: () => stream });
     // A failure in the body is emitted here too, and would otherwise end the process.
-    outgoing.on("error", () => undefined).end();
+    outgoing.on("error", () => undefined).end(body);
     const [response] = (await once(outgoing, "response")) as [IncomingMessage];
     const receivedAt = systemClock.now();
     const chunks: Buffer[] = [];

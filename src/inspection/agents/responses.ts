@@ -6,7 +6,12 @@ import Type, { type TSchema } from "typebox";
 import { Check } from "typebox/schema";
 import { fieldsOf } from "../../kube/index.ts";
 import { type NoAnswer, noAnswer } from "../../status/cluster/index.ts";
-import { type AgentReport, type ProbeReport, STATUS_VERSION } from "../../status/index.ts";
+import {
+  type AgentReport,
+  type PodProbeResult,
+  type ProbeReport,
+  STATUS_VERSION,
+} from "../../status/index.ts";
 
 export interface AgentResponse {
   readonly status: number;
@@ -98,9 +103,30 @@ const echo = object({
 const PROBE = object({
   node: text,
   unavailable: optional(text),
-  results: list(object({ path: text, node: text, address: text, small: echo, full: optional(echo) })),
+  results: list(
+    object({
+      path: text,
+      node: text,
+      address: text,
+      small: echo,
+      full: optional(echo),
+      burst: optional(object({ sent: number, received: number })),
+    }),
+  ),
   omitted: number,
+  host: optional(
+    object({
+      faults: list(object({ kind: text, cause: text, fix: text, nodes: list(text), ranges: list(text) }), {
+        maxItems: 100,
+      }),
+      pods: list(text, { maxItems: 100 }),
+      silentPods: optional(list(text, { maxItems: 100 })),
+      error: optional(text),
+    }),
+  ),
 });
+
+const POD_PROBE = object({ results: list(object({ node: text, address: text }), { maxItems: 1_000 }) });
 
 export function parseStatus(response: AgentResponse): Parsed<AgentReport> {
   return parseJson(response, "/status", STATUS);
@@ -108,6 +134,10 @@ export function parseStatus(response: AgentResponse): Parsed<AgentReport> {
 
 export function parseProbe(response: AgentResponse): Parsed<ProbeReport> {
   return parseJson(response, "/probe", PROBE);
+}
+
+export function parsePodProbe(response: AgentResponse): Parsed<{ results: readonly PodProbeResult[] }> {
+  return parseJson(response, "/probe/pods", POD_PROBE);
 }
 
 /** The reasons why the agent is not ready. Empty if it is. */

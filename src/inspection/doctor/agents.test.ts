@@ -26,6 +26,7 @@ async function run(status: (node: string, rounds: number) => AgentEvidence["stat
       return agentOf({ size: 2, drops: () => done < failingRounds }, node).probes[0] ?? assert.fail();
     },
     readiness: () => assert.fail(),
+    pingPods: () => assert.fail(),
   };
   const evidence = simulate({ size: 2 });
   const mesh = { ...evidence.mesh, agents: await askAgents(agents, ["n1", "n2"], clock, () => {}) };

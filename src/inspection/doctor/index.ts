@@ -1,5 +1,14 @@
 /** Gathers the evidence about a cluster that `diagnose` turns into findings. */
-import { ConfigError, isForbidden, type KubeClient, KubeError, StatusError } from "../../kube/index.ts";
+import {
+  ConfigError,
+  fieldsOf,
+  isForbidden,
+  itemsOf,
+  type KubeClient,
+  KubeError,
+  type RawObject,
+  StatusError,
+} from "../../kube/index.ts";
 import { systemClock as clock } from "../../runtime/index.ts";
 import type { Evidence, UnreadableMesh } from "../../status/doctor/index.ts";
 import { Agents } from "../agents/client.ts";
@@ -39,14 +48,17 @@ export async function gatherEvidence(
   // Read after a small response and before the probes, while no backlog delays the Date header.
   const clocks = readClocks(client);
   const nodes = input.nodes.map(({ metadata }) => metadata.name);
-  const [replies, deniedToAgents, webhooks, members, services, ciliumConfig] = await Promise.all([
-    askAgents(agents, nodes, clock, showProgress),
-    api.deniedToAgents(daemonSet, settings.acceptNamespace),
-    api.webhookCredentials(),
-    api.memberClusters(),
-    readServicesEvidence(client, api.failures),
-    input.options.compatibility === "cilium" ? api.ciliumConfig() : undefined,
-  ]);
+  const [replies, deniedToAgents, webhooks, members, services, ciliumConfig, hasNoPolicies] =
+    await Promise.all([
+      askAgents(agents, nodes, clock, showProgress),
+      api.deniedToAgents(daemonSet, settings.acceptNamespace),
+      api.webhookCredentials(),
+      api.memberClusters(),
+      readServicesEvidence(client, api.failures),
+      input.options.compatibility === "cilium" ? api.ciliumConfig() : undefined,
+      // Other CNIs have policies of their own kinds, even flannel as a part of Canal.
+      input.options.cni && api.hasNoPolicies(),
+    ]);
   return {
     ...clocks,
     credentials: [...userCredentials(client), ...webhooks],
@@ -54,8 +66,22 @@ export async function gatherEvidence(
     deniedToAgents,
     members,
     services,
-    mesh: { input, agents: replies, ciliumConfig, podsUnavailable: agents.unavailable },
+    mesh: {
+      input,
+      agents: replies,
+      ciliumConfig,
+      hasNoPolicies,
+      networkUnavailable: snapshot.nodes.flatMap(unavailableNetwork).filter(({ node }) => replies.has(node)),
+      podsUnavailable: agents.unavailable,
+    },
   };
+}
+
+function unavailableNetwork({ metadata, status }: RawObject) {
+  return itemsOf(fieldsOf(status).conditions)
+    .map(fieldsOf)
+    .filter((condition) => condition.type === "NetworkUnavailable" && condition.status === "True")
+    .map(({ reason = "no reason given" }) => ({ node: metadata.name, reason: String(reason) }));
 }
 
 /** The agent runs only on Linux, so it is no fault that other nodes have none. */

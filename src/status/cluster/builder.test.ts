@@ -59,6 +59,33 @@ describe("the cluster status", () => {
     assert.equal(stateOf({}, { owner: undefined }), "missing");
   });
 
+  it("shows a tunnel as broken while its session is still active", () => {
+    const why = { since: 0, cause: "udp-blocked", message: "", fix: "" } as const;
+    const broken = [{ kind: "tunnel", to: { kind: "Node", name: "a1" }, ...why }] as const;
+    const { tunnels, summary, nodes } = withDevices({
+      a1: { tunnels: [tunnelTo("b1"), tunnelTo("lap")] },
+      b1: { tunnels: [tunnelTo("a1"), tunnelTo("lap")], paths: { broken, omitted: 0 } },
+    });
+    assert.deepEqual(
+      tunnels?.map(({ state, verdict }) => `${state} ${verdict}`),
+      ["active broken", "active undefined", "active undefined"],
+    );
+    const { active, broken: count } = summary.tunnelVerdicts ?? {};
+    assert.deepEqual([summary.tunnels.active, active, count], [3, 2, 1]);
+    assert.equal(nodes[0]?.tunnelVerdicts?.broken, 1);
+  });
+
+  it("shows a silent Peer as offline only if it has no endpoint", () => {
+    const verdict = (spec: object) => {
+      const a1 = { tunnels: [tunnelTo("lap", { latestHandshake: 0 })] };
+      const { tunnels } = withDevices({ a1 }, planInput("", { peers: [laptopPeer(spec)] }));
+      const { state, verdict } = tunnels?.[1] ?? {};
+      return [state, verdict];
+    };
+    assert.deepEqual(verdict({}), ["no-handshake", "offline"]);
+    assert.deepEqual(verdict({ endpoint: { ip: "192.0.2.9", port: 51820 } }), ["no-handshake", undefined]);
+  });
+
   it("recognizes a tunnel by its key while the agent has no plan", () => {
     assert.equal(stateOf({}, { owner: undefined, publicKey: K1 }), "active");
   });

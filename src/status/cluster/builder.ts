@@ -38,7 +38,7 @@ import {
   type StandbyState,
   type Tunnel,
 } from "./model.ts";
-import { type PlannedEnd, TunnelTable } from "./tunnel-table.ts";
+import { type EndSummary, type PlannedEnd, TunnelTable } from "./tunnel-table.ts";
 
 type Segment = Topology["segments"][number];
 
@@ -131,6 +131,7 @@ export class ClusterStatusBuilder {
       publicKey: facts.publicKey,
       group: "",
       isSelected: false,
+      mayBeOffline: facts.endpoint === undefined,
     }));
     this.#tunnels = new TunnelTable([...gateways, ...peers], previous ? previous.#tunnels : undefined);
     const asked = [...this.#nodes.map(({ facts }) => facts), ...(selected.size > 0 ? gateways : [])];
@@ -150,6 +151,10 @@ export class ClusterStatusBuilder {
         : reply;
     const live = checked.ok ? checked.value.live : undefined;
     this.#tunnels.add(node, live?.tunnelsError === undefined ? live : undefined, keepDetails);
+    this.#tunnels.setBroken(
+      node,
+      live?.paths?.broken.flatMap(({ kind, to }) => (kind === "tunnel" ? to : [])) ?? [],
+    );
     this.#agents.set(node, {
       state: agentState(checked),
       failover: live?.failover,
@@ -198,7 +203,7 @@ export class ClusterStatusBuilder {
       selection: this.#selection,
       ...(this.#failoverBlockedBy.length > 0 && { failoverBlockedBy: this.#failoverBlockedBy }),
       ...checkInsOf(this.#input),
-      summary: { agents: countAgents(nodes), tunnels: tunnels.total },
+      summary: { agents: countAgents(nodes), ...tunnelCounts(tunnels.total) },
       locations: locationsOf(nodes, this.#topology.segments),
       nodes,
       peers: peers.sort((a, b) => compareBytes(a.name, b.name)),
@@ -239,14 +244,14 @@ export class ClusterStatusBuilder {
       return isStandby ? { ...follower, standby: standbyState(failover) } : follower;
     }
     const change = failover?.lastChange;
-    const { counts, traffic } = tunnels.of({ kind: "Node", name });
+    const own = tunnels.of({ kind: "Node", name });
     return {
       ...common,
       role: "leader",
       leader: name,
       tunnelIP: segment.tunnelAddress.text,
-      tunnels: counts,
-      traffic,
+      ...tunnelCounts(own),
+      traffic: own.traffic,
       ...(change?.to === name && { tookOver: { at: change.at, from: change.from, reason: change.reason } }),
     };
   }
@@ -255,18 +260,25 @@ export class ClusterStatusBuilder {
   #peer(object: PeerObject, tunnels: TunnelSummary): PeerSummary | undefined {
     const { facts } = peerFacts(object, this.#input.accepts);
     if (isStandbyPeer(facts)) return undefined;
-    const { counts, endpoint, handshakeAgeSeconds, traffic } = tunnels.of({ kind: "Peer", name: facts.name });
+    const { endpoint, handshakeAgeSeconds, traffic, ...counts } = tunnels.of({
+      kind: "Peer",
+      name: facts.name,
+    });
     return {
       name: facts.name,
       cluster: object.metadata.labels?.[CLUSTERMESH_LABELS.source],
       allowedIPs: facts.allowedIPs.map(({ text }) => text),
       endpoint: endpoint ?? (facts.endpoint && formatEndpoint(facts.endpoint)),
       excludedBecause: whyPeerNotReady(facts)?.message,
-      tunnels: counts,
+      ...tunnelCounts(counts),
       handshakeAgeSeconds,
       traffic,
     };
   }
+}
+
+function tunnelCounts({ counts, verdicts }: EndSummary) {
+  return { tunnels: counts, ...(verdicts && { tunnelVerdicts: verdicts }) };
 }
 
 /** The leader of a segment, and the standbys that serve one of the Peers. */

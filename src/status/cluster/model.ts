@@ -24,7 +24,11 @@ export interface ClusterStatus {
   readonly failoverBlockedBy?: readonly string[] | undefined;
   /** What keeps the agents from pausing their check-ins. Absent unless one of them offers to. */
   readonly checkInsNeededBy?: PauseObstacles | undefined;
-  readonly summary: { readonly agents: AgentCounts; readonly tunnels: TunnelCounts };
+  readonly summary: {
+    readonly agents: AgentCounts;
+    readonly tunnels: TunnelCounts;
+    readonly tunnelVerdicts?: VerdictCounts | undefined;
+  };
   /** All lists are sorted by name. */
   readonly locations: readonly LocationSummary[];
   readonly nodes: readonly NodeSummary[];
@@ -68,6 +72,7 @@ export interface NodeSummary {
   readonly answerAgeSeconds?: number | undefined;
   /** Only for a leader. */
   readonly tunnels?: TunnelCounts | undefined;
+  readonly tunnelVerdicts?: VerdictCounts | undefined;
   /** The sum over a leader's tunnels, as its agent reports them. */
   readonly traffic?: Traffic | undefined;
   /** Only for a follower that can replace its leader. */
@@ -99,6 +104,7 @@ export interface PeerSummary {
   readonly endpoint?: string | undefined;
   readonly excludedBecause?: string | undefined;
   readonly tunnels: TunnelCounts;
+  readonly tunnelVerdicts?: VerdictCounts | undefined;
   /** Of the latest handshake with any leader. */
   readonly handshakeAgeSeconds?: number | undefined;
   /** From and to the Peer, as seen by the leaders. Absent unless all of them answered. */
@@ -121,8 +127,21 @@ export type TunnelState = (typeof TUNNEL_STATES)[number];
 
 export type TunnelCounts = Readonly<Record<TunnelState, number>>;
 
+/**
+ * What to show for a tunnel. It is its state, except that a verdict overrides it, and is absent otherwise:
+ * - `broken`: an agent reports a broken path. The session can stay `active` for three more minutes.
+ * - `offline`: the Peer has no endpoint and no session, like a phone that is turned off.
+ */
+export const TUNNEL_VERDICTS = [...TUNNEL_STATES, "offline", "broken"] as const;
+
+export type TunnelVerdict = (typeof TUNNEL_VERDICTS)[number];
+
+/** Absent if they would equal the counts by state. */
+export type VerdictCounts = Readonly<Record<TunnelVerdict, number>>;
+
 export interface Tunnel {
   readonly state: TunnelState;
+  readonly verdict?: TunnelVerdict | undefined;
   /** The smaller age of the two ends. */
   readonly handshakeAgeSeconds?: number | undefined;
   /** The first end is always a node, and a selected one if there is a selection. */

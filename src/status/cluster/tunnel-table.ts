@@ -7,10 +7,13 @@ import {
   MAX_LISTED_TUNNELS,
   type Traffic,
   TUNNEL_STATES,
+  TUNNEL_VERDICTS,
   type Tunnel,
   type TunnelCounts,
   type TunnelEnd,
   type TunnelState,
+  type TunnelVerdict,
+  type VerdictCounts,
 } from "./model.ts";
 import { sumTraffic, withoutRates, withRates } from "./traffic.ts";
 import { type EndView, endView, STATE_PRECEDENCE } from "./tunnel-state.ts";
@@ -25,10 +28,13 @@ export interface PlannedEnd extends TunnelOwner {
   readonly isStandby?: boolean | undefined;
   /** The names of the Peers that a node serves. All of them, if undefined. */
   readonly served?: ReadonlySet<string> | undefined;
+  /** A Peer without an endpoint. */
+  readonly mayBeOffline?: boolean | undefined;
 }
 
 export interface EndSummary {
   readonly counts: TunnelCounts;
+  readonly verdicts?: VerdictCounts | undefined;
   /** A node's own sum. For a Peer, the sum that the nodes report, if all of them have. */
   readonly traffic?: Traffic | undefined;
   /** These two are those of a Peer's latest handshake. */
@@ -53,6 +59,8 @@ interface End extends Omit<PlannedEnd, "group"> {
   device: Device | undefined;
   isStale: boolean;
   roundTrips: RoundTrips | undefined;
+  /** The IDs of the ends to which its agent reports a broken tunnel. */
+  broken: ReadonlySet<number> | undefined;
 }
 
 interface RoundTrips {
@@ -80,7 +88,7 @@ export class TunnelTable {
     const groups = new Map<string, number>();
     this.#ends = ends
       .toSorted((a, b) => Number(b.isSelected) - Number(a.isSelected))
-      .map(({ kind, name, publicKey, group, isSelected, isStandby, served }) => {
+      .map(({ kind, name, publicKey, group, isSelected, isStandby, served, mayBeOffline }) => {
         const key = keyOf({ kind, name });
         const earlier = previous === undefined ? undefined : previous.#byKey.get(key);
         return {
@@ -91,10 +99,12 @@ export class TunnelTable {
           isSelected,
           isStandby,
           served,
+          mayBeOffline,
           id: numberOf(this.#ids, key),
           device: earlier?.device,
           isStale: earlier?.isStale ?? false,
           roundTrips: earlier?.roundTrips,
+          broken: earlier?.broken,
         };
       });
     this.#byKey = new Map(this.#ends.map((end) => [keyOf(end), end]));
@@ -146,36 +156,58 @@ export class TunnelTable {
     if (end !== undefined) end.isStale = true;
   }
 
+  /** Replaces the tunnels that a node reports as broken. */
+  setBroken(node: string, others: readonly TunnelOwner[]): void {
+    const end = this.#node(node);
+    const ids = others.flatMap((other) => this.#byKey.get(keyOf(other))?.id ?? []);
+    if (end !== undefined) end.broken = ids.length > 0 ? new Set(ids) : undefined;
+  }
+
   setRoundTrips(node: string, roundTrips: RoundTrips | undefined): void {
     const end = this.#node(node);
     if (end !== undefined) end.roundTrips = roundTrips;
   }
 
-  /** Counts the tunnels by state, in total and for each end. */
-  summarize(): { total: TunnelCounts; of: (owner: TunnelOwner) => EndSummary } {
+  /** Counts the tunnels by state and by verdict, in total and for each end. */
+  summarize(): { total: EndSummary; of: (owner: TunnelOwner) => EndSummary } {
     const width = STATE_PRECEDENCE.length;
     const totalRow = this.#ids.size;
     const cells = new Uint32Array((totalRow + 1) * width);
-    const increment = (row: number, state: number) => {
+    /** By row, how its verdicts differ from its states. Few tunnels have one. */
+    const changes = new Map<number, Partial<Record<TunnelVerdict, number>>>();
+    const count = (row: number, state: number, verdict: TunnelVerdict | undefined) => {
       cells[row * width + state] = (cells[row * width + state] ?? 0) + 1;
+      if (verdict === undefined) return;
+      const [change, replaced] = [changes.get(row) ?? {}, STATE_PRECEDENCE[state] ?? "unknown"];
+      change[verdict] = (change[verdict] ?? 0) + 1;
+      change[replaced] = (change[replaced] ?? 0) - 1;
+      changes.set(row, change);
     };
     this.#forEachTunnel((a, b) => {
       const state = Math.max(stateIndex(a, b), stateIndex(b, a));
-      increment(a.id, state);
-      increment(b.id, state);
-      increment(totalRow, state);
+      const verdict = verdictOf(a, b, STATE_PRECEDENCE[state]);
+      count(a.id, state, verdict);
+      count(b.id, state, verdict);
+      count(totalRow, state, verdict);
     });
-    const countsAt = (row: number | undefined) => {
-      const countOf = (state: TunnelState) =>
-        row === undefined ? 0 : (cells[row * width + STATE_PRECEDENCE.indexOf(state)] ?? 0);
-      return Object.fromEntries(TUNNEL_STATES.map((state) => [state, countOf(state)])) as TunnelCounts;
+    const countsAt = (row = -1): EndSummary => {
+      const countOf = (state: TunnelVerdict) => {
+        const column = STATE_PRECEDENCE.indexOf(state as TunnelState);
+        return row < 0 || column < 0 ? 0 : (cells[row * width + column] ?? 0);
+      };
+      const change = changes.get(row);
+      const verdicts = change && TUNNEL_VERDICTS.map((each) => [each, countOf(each) + (change[each] ?? 0)]);
+      return {
+        counts: Object.fromEntries(TUNNEL_STATES.map((state) => [state, countOf(state)])) as TunnelCounts,
+        verdicts: verdicts && Object.fromEntries(verdicts),
+      };
     };
     const of = (owner: TunnelOwner) => {
       const end = this.#byKey.get(keyOf(owner));
       const counts = countsAt(end?.id);
-      if (end?.kind === "Peer") return { counts, ...this.#peerSummary(end) };
+      if (end?.kind === "Peer") return { ...counts, ...this.#peerSummary(end) };
       const traffic = end?.device?.traffic;
-      return { counts, traffic: traffic && end.isStale ? withoutRates(traffic) : traffic };
+      return { ...counts, traffic: traffic && end.isStale ? withoutRates(traffic) : traffic };
     };
     return { total: countsAt(totalRow), of };
   }
@@ -236,7 +268,19 @@ function tunnelBetween(a: End, b: End, now: number): Tunnel {
   const ends = [tunnelEnd(a, b, now), tunnelEnd(b, a, now)] as const;
   const age = Math.min(...ends.map(ageOf));
   const state = STATE_PRECEDENCE[Math.max(stateIndex(a, b), stateIndex(b, a))] ?? "unknown";
-  return { state, handshakeAgeSeconds: Number.isFinite(age) ? age : undefined, ends };
+  const verdict = verdictOf(a, b, state);
+  return {
+    state,
+    ...(verdict && { verdict }),
+    handshakeAgeSeconds: Number.isFinite(age) ? age : undefined,
+    ends,
+  };
+}
+
+function verdictOf(a: End, b: End, state: TunnelState | undefined): TunnelVerdict | undefined {
+  if (a.broken?.has(b.id) || b.broken?.has(a.id)) return "broken";
+  const isOffline = (a.mayBeOffline || b.mayBeOffline) && (state === "no-handshake" || state === "stale");
+  return isOffline ? "offline" : undefined;
 }
 
 function tunnelEnd(end: End, other: End, now: number): TunnelEnd {

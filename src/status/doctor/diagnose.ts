@@ -21,7 +21,17 @@ import { clockFindings } from "./clocks.ts";
 import { type Evidence, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { failoverFindings } from "./failover.ts";
 import { buildReport, CHECKS, type DoctorReport, type Finding, groupBy, type Unchecked } from "./findings.ts";
-import { type Path, Paths } from "./paths.ts";
+import {
+  affects,
+  hostFaults,
+  hostFinding,
+  hostReport,
+  type NodeFault,
+  unavailableNetworkFindings,
+} from "./hosts.ts";
+import { lossFindings, lossyPaths } from "./packet-loss.ts";
+import { isDown, type Path, Paths } from "./paths.ts";
+import { isConclusive, type PodLoss, podFindings, podLosses, silentNodeFindings } from "./pods.ts";
 import { problemFindings } from "./problems.ts";
 import { reportedFindings, reportedPaths } from "./reported-paths.ts";
 import { serviceFindings } from "./services.ts";
@@ -33,6 +43,7 @@ import {
   locationFindings,
   mtuFindings,
   uncheckedForwarding,
+  unsentProbes,
 } from "./underlay.ts";
 
 export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = []): DoctorReport {
@@ -48,7 +59,7 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     return buildReport(
       findings,
       unchecked,
-      { nodes: 0, peers: 0, agents: 0, paths: 0, sampled: false },
+      { nodes: 0, peers: 0, agents: 0, paths: 0, sampled: false, kernels: 0, nodesWithPods: 0 },
       ignoredCodes,
     );
   }
@@ -73,12 +84,21 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
   const ofAgents = agentFindings(mesh, { alive, lockedOut, unanswered: unansweredProbes(paths) });
   const settings = settingFindings(mesh, alive);
   const faulty = new Set([...lockedOut, ...nodesWithError([...ofAgents, ...settings, ...clocks])]);
-  const problems = problemFindings(plan.problems, agents, faulty);
+  const faults = hostFaults(agents);
+  const problems = problemFindings(plan.problems, agents, faulty, faults);
   const causes = [...access, ...clocks, ...ofAgents, ...settings, ...problems, ...ciliumFindings(mesh)];
   // An ignored finding must not hide a broken path.
-  const explained = nodesWithError(causes.filter(({ code }) => !ignoredCodes.includes(code)));
-  const network = networkFindings(mesh, plan, paths, new Set(explained));
-  const failover = failoverFindings(mesh, new Set([...explained, ...nodesWithError(network.findings)]));
+  const isShown = ({ code }: Finding<string>) => !ignoredCodes.includes(code);
+  const explained = nodesWithError([...causes, ...faults.map(hostFinding)].filter(isShown));
+  const losses = podLosses(agents, plan.topology);
+  // A network that takes a tunnel address disturbs only the probes. If pods are silent too, something else is broken.
+  const isCause = (fault: NodeFault) =>
+    fault.kind !== "collision" || !losses.some(({ isTotal, path }) => isTotal && affects(fault, path));
+  const pathFaults = faults.filter((fault) => isShown(hostFinding(fault)) && isCause(fault));
+  const network = networkFindings(mesh, plan, paths, new Set(explained), pathFaults);
+  const broken = new Set([...explained, ...nodesWithError(network.findings.filter(isShown))]);
+  const onHosts = hostAndPodFindings(mesh, faults, losses, broken);
+  const failover = failoverFindings(mesh, new Set([...broken, ...nodesWithError(onHosts)]));
 
   const unchecked: Unchecked[] = [
     ...evidence.failedRequests.map(({ check, subject, message }) => ({
@@ -103,9 +123,42 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     // A `pod` probe repeats a direct one from another address.
     paths: paths.all.filter(({ path }) => path !== "pod").length,
     sampled: [...agents.values()].some(({ probes: [first] }) => first?.ok && first.value.omitted > 0),
+    kernels: [...agents.values()].filter((agent) => hostReport(agent)?.lookups).length,
+    nodesWithPods: [...agents.values()].filter((agent) => hostReport(agent)?.pods.length).length,
   };
-  const findings = [...causes, ...network.findings, ...failover, ...serviceFindings(evidence, now)];
+  const findings = [
+    ...causes,
+    ...network.findings,
+    ...onHosts,
+    ...failover,
+    ...unavailableNetworkFindings(mesh),
+    ...serviceFindings(evidence, now),
+  ];
   return buildReport(findings, unchecked, counts, ignoredCodes);
+}
+
+/** A fault that might have been harmless is an error if pings to pods are lost where it applies. */
+function hostAndPodFindings(
+  mesh: MeshEvidence,
+  faults: readonly NodeFault[],
+  allLosses: readonly PodLoss[],
+  explained: ReadonlySet<string>,
+): Finding[] {
+  const losses = allLosses.filter(({ path }) => !path.some((node) => explained.has(node)));
+  const conclusive = losses.filter((loss) => isConclusive(loss, mesh));
+  const confirmed = faults.filter(
+    (fault) => fault.ranges.length === 0 && conclusive.some(({ suspects }) => suspects.includes(fault.node)),
+  );
+  return [
+    ...faults.map((fault) =>
+      hostFinding(confirmed.includes(fault) ? { ...fault, breaksTraffic: true } : fault),
+    ),
+    ...podFindings(
+      losses.filter(({ path }) => !confirmed.some(({ node }) => path.includes(node))),
+      mesh,
+    ),
+    ...silentNodeFindings(mesh.agents, explained),
+  ];
 }
 
 /** @param explained nodes that already have an error, which is likely to break their paths too */
@@ -114,13 +167,17 @@ function networkFindings(
   plan: Plan,
   paths: Paths,
   explained: ReadonlySet<string>,
+  faults: readonly NodeFault[],
 ) {
+  // Most probes go to tunnel addresses, which a local network can take without harming any other traffic.
+  const isExplained = (ends: readonly string[]) =>
+    ends.some((node) => explained.has(node)) ||
+    faults.some((fault) => fault.ranges.length === 0 && affects(fault, ends));
   const context = { mode: plan.mode, topologyLabel: input.options.topologyLabel };
   const nodes = new Map(input.nodes.map((node) => [node.metadata.name, nodeFacts(node, context).facts]));
-  const isUnexplained = ({ from, node, via = "" }: Path) =>
-    ![from, node, via].some((name) => explained.has(name));
+  const isUnexplained = ({ from, node, via = "" }: Path) => !isExplained([from, node, via]);
   const tunnels = tunnelFindings(
-    failedTunnels(agents, paths).filter((ends) => !ends.some(({ node }) => explained.has(node))),
+    failedTunnels(agents, paths).filter((ends) => !isExplained(ends.map(({ node }) => node))),
     nodes,
   );
   // A leader that reaches no other leader reaches no Peer either.
@@ -139,6 +196,8 @@ function networkFindings(
     ({ from, to, via = "" }) => ![from, to.name, via].some((node) => named.has(node)),
   );
   const deadHops = new Set(reported.map(({ from, to }) => `${from} ${to.name}`));
+  const lossy = lossyPaths(agents).filter(isUnexplained);
+  const lossyNodes = new Set(lossy.flatMap(({ from, node }) => [from, node]));
   const findings = [
     ...tunnels,
     ...keepaliveFindings(agents, nodes),
@@ -150,9 +209,17 @@ function networkFindings(
       paths,
       (path) => isUnexplained(path) && !deadHops.has(`${path.from} ${path.via}`),
     ),
-    ...mtuFindings(paths),
+    ...lossFindings(lossy),
+    // The search for the MTU takes any lost packet for one that was too large.
+    ...mtuFindings(paths, ({ from, node }) => !lossyNodes.has(from) || !lossyNodes.has(node)),
   ];
-  return { findings, unchecked: [...location.unchecked, ...uncheckedForwarding(paths, isUnexplained)] };
+  const failing = new Set(nodesWithError(findings));
+  const unchecked = [
+    ...location.unchecked,
+    ...uncheckedForwarding(paths, isUnexplained),
+    ...unsentProbes(paths, (path) => isUnexplained(path) && !failing.has(path.from)),
+  ];
+  return { findings, unchecked };
 }
 
 function aliveNodes({ nodes, liveness }: PlanInput): string[] {
@@ -170,7 +237,7 @@ function nodesWithError(findings: readonly Finding<string>[]): string[] {
 /** The nodes that answer no probe at all, each with the nodes that tried. */
 function unansweredProbes(paths: Paths): Map<string, string[]> {
   const { unreachable, inconclusive } = failedHops(paths);
-  const answering = new Set(paths.all.filter(({ small }) => small.received > 0).map(({ node }) => node));
+  const answering = new Set(paths.all.filter((path) => !isDown(path)).map(({ node }) => node));
   const failed = [...paths.down("tunnel"), ...unreachable, ...inconclusive].filter(
     ({ node }) => !answering.has(node),
   );
@@ -185,7 +252,8 @@ function uncheckedOnHosts({ agents }: MeshEvidence): Unchecked[] {
     const [probe] = agents.get(node)?.probes ?? [];
     const reasons = [
       ["paths", tunnelsError ?? (probe?.ok ? probe.value.unavailable : probe?.message)],
-      ["forwarding", forwarding.error],
+      ["paths", agents.get(node)?.podProbeError],
+      ["forwarding", forwarding.error ?? hostReport(agents.get(node) ?? { probes: [] })?.error],
     ] as const;
     return reasons.flatMap(([check, reason]) =>
       reason === undefined ? [] : [{ checks: [check], nodes: [node], reason }],

@@ -2,7 +2,7 @@
 import type { PlanInput } from "../../mesh/index.ts";
 import type { AgentReply, NoAnswer } from "../cluster/index.ts";
 import type { AgentReport, LiveStatus } from "../live-status.ts";
-import type { ProbeReport } from "../probe-report.ts";
+import type { PodProbeResult, ProbeReport } from "../probe-report.ts";
 import type { Check } from "./findings.ts";
 
 export interface Evidence {
@@ -27,6 +27,10 @@ export interface MeshEvidence {
   readonly agents: ReadonlyMap<string, AgentEvidence>;
   /** The data of Cilium's ConfigMap, if the agents run beside Cilium and it is readable. */
   readonly ciliumConfig?: Readonly<Record<string, unknown>> | undefined;
+  /** The Nodes whose condition `NetworkUnavailable` is true. */
+  readonly networkUnavailable?: readonly { readonly node: string; readonly reason: string }[] | undefined;
+  /** Set if nothing in the cluster is meant to keep pings away from pods. */
+  readonly hasNoPolicies?: boolean | undefined;
   /** Set if the agents' pods could not be listed. */
   readonly podsUnavailable?: NoAnswer | undefined;
 }
@@ -44,6 +48,10 @@ export interface AgentEvidence {
   readonly readiness?: AgentReply<readonly string[]> | undefined;
   /** One for each round. A round is repeated if a path failed. */
   readonly probes: readonly AgentReply<ProbeReport>[];
+  /** Its pings to the pods that other agents have reported. Those that fail are repeated, also by their own node. */
+  readonly podProbes?: readonly PodProbeResult[] | undefined;
+  /** Why it has not pinged some of them. */
+  readonly podProbeError?: string | undefined;
   /** Read after the last probe, and only at the ends of a failed tunnel. */
   readonly laterStatus?: AgentReply<AgentReport> | undefined;
 }

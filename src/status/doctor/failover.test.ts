@@ -33,7 +33,7 @@ it("leaves out blocked probes that a broken leader explains", () => {
   );
 });
 
-it("warns about a preferred gateway that was replaced and is still broken, but not about other standbys", () => {
+it("warns about a preferred gateway that was replaced and is still broken, and about other unready standbys", () => {
   const standby = { ready: false, message: "its tunnels do not work" };
   const failover = {
     role: "standby",
@@ -53,6 +53,7 @@ it("warns about a preferred gateway that was replaced and is still broken, but n
         "n1",
         "n3 leads instead of this preferred gateway, which is not ready: its tunnels do not work",
       ],
+      ["standby-not-ready", "n2", "this standby could not take over from n3: its tunnels do not work"],
     ],
   );
 });

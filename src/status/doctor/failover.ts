@@ -17,7 +17,7 @@ export function failoverFindings({ agents }: MeshEvidence, explained: ReadonlySe
   const reports = liveStatuses(agents).flatMap(([node, { failover }]) =>
     failover === undefined || explained.has(node) || explained.has(failover.leader) ? [] : { node, failover },
   );
-  return [...problemFindings(reports), ...reports.flatMap(replacedGateway)];
+  return [...problemFindings(reports), ...reports.flatMap(unreadyStandby)];
 }
 
 interface Report {
@@ -25,18 +25,19 @@ interface Report {
   readonly failover: FailoverStatus;
 }
 
-/** After a failover every path works, so no other check would show that the former leader is still broken. */
-function replacedGateway({ node, failover: { preferred, leader, standby, problems } }: Report): Finding[] {
-  if (node !== preferred || standby === undefined || standby.ready || problems.length > 0) return [];
-  return [
-    {
-      code: "gateway-replaced",
-      severity: "warning",
-      objects: nodeObjects(node),
-      cause: `${leader} leads instead of this preferred gateway, which is not ready: ${standby.message}`,
-      fix: "Check the node's uplink, LAN link, WireGuard port and forwarding. It takes back over once it is healthy.",
-    },
-  ];
+/** Every path works meanwhile, so no other check would show that the location has lost its spare. */
+function unreadyStandby({ node, failover: { preferred, leader, standby, problems } }: Report): Finding[] {
+  if (standby === undefined || standby.ready || problems.length > 0) return [];
+  const finding = { severity: "warning", objects: nodeObjects(node) } as const;
+  const fix = "Check the node's uplink, LAN link, WireGuard port and forwarding.";
+  if (node === preferred) {
+    const cause = `${leader} leads instead of this preferred gateway, which is not ready: ${standby.message}`;
+    return [
+      { ...finding, code: "gateway-replaced", cause, fix: `${fix} It takes back over once it is healthy.` },
+    ];
+  }
+  const cause = `this standby could not take over from ${leader}: ${standby.message}`;
+  return standby.reason === "starting" ? [] : [{ ...finding, code: "standby-not-ready", cause, fix }];
 }
 
 function problemFindings(reports: readonly Report[]): Finding[] {

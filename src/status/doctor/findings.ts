@@ -12,6 +12,7 @@ export const FINDING_CODES = [
   "agent-unreachable",
   "agent-unready",
   "api-unreachable",
+  "barrier-drops",
   "cilium-setting",
   "clock-skew",
   "clustermesh-not-ready",
@@ -31,10 +32,16 @@ export const FINDING_CODES = [
   "keepalive-missing",
   "kilo-agent",
   "neighbour-unreachable",
+  "network-collision",
+  "network-unavailable",
   "no-handshake",
+  "packet-loss",
   "path-mtu",
   "peer-no-handshake",
+  "pod-link-down",
   "pod-traffic-dropped",
+  "pods-unreachable",
+  "route-diverted",
   "service-conflict",
   "service-endpoints-left-out",
   "service-export-invalid",
@@ -42,6 +49,7 @@ export const FINDING_CODES = [
   "service-no-endpoints",
   "service-pending",
   "services-not-ready",
+  "standby-not-ready",
   "subnet-mixed",
   "topology-label-mixed",
   "tunnel-no-reply",
@@ -119,6 +127,10 @@ export interface Summary {
   readonly paths: number;
   /** Whether agents left out some paths to limit their packets. Every node is still probed by several others. */
   readonly sampled: boolean;
+  /** The agents that compared their kernel's routes with the plan. Older ones cannot. */
+  readonly kernels: number;
+  /** The nodes on which pods were found and pinged. */
+  readonly nodesWithPods: number;
   /** The findings that `--ignore` removed. */
   readonly ignored: number;
 }

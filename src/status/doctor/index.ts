@@ -2,6 +2,9 @@
 export { diagnose } from "./diagnose.ts";
 export * from "./evidence.ts";
 export * from "./findings.ts";
-export { bestResults, isBlackHole, isDown, Paths } from "./paths.ts";
+export { hostReport } from "./hosts.ts";
+export { mayBeLossy } from "./packet-loss.ts";
+export { attribute, bestResults, isBlackHole, isDown, Paths } from "./paths.ts";
+export { silentPods } from "./pods.ts";
 export { PROBLEM_FIXES } from "./problem-fixes.ts";
 export { failedTunnels, isUndecided } from "./tunnels.ts";

@@ -9,8 +9,17 @@ export interface Path extends ProbeResult {
   readonly from: string;
 }
 
-export function isDown({ small }: ProbeResult): boolean {
-  return small.received === 0;
+export function isDown({ small, connects }: ProbeResult): boolean {
+  return small.received === 0 && connects !== true;
+}
+
+/** Whether the probe failed on its own host, for example because a route or the firewall refused it. */
+export function wasNotSent(result: ProbeResult): boolean {
+  return isDown(result) && ["NO_MESH_ROUTE", "EPERM", "ENETUNREACH"].includes(localErrorOf(result));
+}
+
+export function localErrorOf({ small: { error } }: ProbeResult): string {
+  return error?.from === undefined ? (error?.code ?? "") : "";
 }
 
 /** Large packets vanish. If the sender is told the MTU instead, path MTU discovery works. */
@@ -110,8 +119,9 @@ export function attribute<T, Role extends string>(
 }
 
 /** Attributes each path to one of its two ends, and names the other ends. */
-export function attributeToEnds(paths: readonly Path[]) {
-  const ends = ({ node, from }: Path) => [node, from].map((name) => ({ node: name, role: "end" }));
+export function attributeToEnds<Each extends Path>(paths: readonly Each[]) {
+  const ends = (path: Path) =>
+    (wasNotSent(path) ? [path.from] : [path.node, path.from]).map((node) => ({ node, role: "end" }));
   return attribute(paths, ends).map(({ node, failures }) => ({
     node,
     failures,

@@ -35,6 +35,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "cni-compatibility-unset": warning(
     "Start the agents with `--compatibility`, or delete the link if that CNI was uninstalled.",
   ),
+  "cni-file-shadowed": error(
+    "Move that file out of its folder, and recreate the pods that have addresses of that network.",
+  ),
   "cni-link-missing": error("Check the CNI's pod on that node."),
   "cni-mtu-too-large": warning(
     "Set the CNI's MTU to the value in the message, and restart its pods and yours.",

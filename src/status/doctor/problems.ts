@@ -3,6 +3,7 @@ import type { Problem, ProblemReason } from "../../mesh/index.ts";
 import { groupProblems, type ProblemGroup, problemKey } from "../problems.ts";
 import type { MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf } from "./findings.ts";
+import type { NodeFault } from "./hosts.ts";
 import { type Advice, PROBLEM_FIXES } from "./problem-fixes.ts";
 
 const NEWER_REASON: Advice = { severity: "warning", fix: "Upgrade kgctl, which does not know this code." };
@@ -29,6 +30,11 @@ const AGENT_SYMPTOMS: readonly ProblemReason[] = [
   "node-without-key",
 ];
 
+const SUPERSEDED: Partial<Record<NodeFault["kind"], readonly ProblemReason[]>> = {
+  route: ["foreign-route", "foreign-rule"],
+  collision: ["foreign-route", "local-network-overlap", "route-refused"],
+};
+
 interface Reported extends ProblemGroup {
   /** Undefined for kgctl's own plan. */
   readonly reporter?: string | undefined;
@@ -37,11 +43,13 @@ interface Reported extends ProblemGroup {
 /**
  * @param planned the problems of kgctl's own plan
  * @param faulty nodes whose agent or clock already has a finding
+ * @param faults what the agents found in their kernels, which is newer and more precise than their plans
  */
 export function problemFindings(
   planned: readonly Problem[],
   agents: MeshEvidence["agents"],
   faulty: ReadonlySet<string>,
+  faults: readonly NodeFault[] = [],
 ): Finding<string>[] {
   const reported = [...agents].flatMap(([reporter, { status }]) =>
     (status.ok ? (status.value.mesh?.problems ?? []) : []).map((problem) => ({ ...problem, reporter })),
@@ -51,7 +59,10 @@ export function problemFindings(
     const isSymptom = AGENT_SYMPTOMS.includes(reason) && (faulty.has(object.name) || faulty.has(reporter));
     // Agents also report nodes that are not examined, such as Windows nodes.
     const isExamined = object.kind !== "Node" || agents.has(object.name);
-    return isExamined && !isSymptom && !RELATIVE.includes(reason);
+    const isSuperseded = faults.some(
+      ({ node, kind }) => node === reporter && SUPERSEDED[kind]?.includes(reason),
+    );
+    return isExamined && !isSymptom && !isSuperseded && !RELATIVE.includes(reason);
   });
   const hasCause = (host: string) =>
     problems.some(

@@ -19,7 +19,7 @@ import {
 } from "../tunnel-loss.ts";
 import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf, nodeObjects, uniqueSorted } from "./findings.ts";
-import { type Attribution, attribute, type Paths, type Suspect } from "./paths.ts";
+import { type Attribution, attribute, type Paths, type Suspect, wasNotSent } from "./paths.ts";
 
 /** WireGuard retries a handshake after its REKEY_TIMEOUT of 5 s, plus some jitter. */
 const HANDSHAKE_RETRY_MS = 5_600;
@@ -35,6 +35,8 @@ interface End {
   readonly node: string;
   /** In a large mesh, each agent probes only a sample of its tunnels. */
   readonly probed: boolean;
+  /** Whether its own host refused to send the probes. */
+  readonly isRefused: boolean;
   /** Whether its agent reported its device. If not, the remaining fields are undefined. */
   readonly isKnown: boolean;
   /** Its WireGuard peer for the other end. */
@@ -65,9 +67,11 @@ export function failedTunnels(agents: MeshEvidence["agents"], paths: Paths): Fai
     // A counter restarts at 0 when the agent recreates the peer to retry a handshake.
     const grew = (counter: "sentBytes" | "receivedBytes") =>
       start && after && after[counter] !== start[counter] && after[counter] > 0;
+    const probe = paths.find("tunnel", node, other);
     return {
       node,
-      probed: paths.find("tunnel", node, other) !== undefined,
+      probed: probe !== undefined,
+      isRefused: probe !== undefined && wasNotSent(probe),
       isKnown: later !== undefined && later.tunnelsError === undefined,
       tunnel: after ?? before,
       isNew: after?.latestHandshake === 0 && (before?.sentBytes ?? 0) < 2 * INITIATION_BYTES,
@@ -115,6 +119,8 @@ export function tunnelFindings(
       { node: to.node, role: "inbound" },
       { node: from.node, role: "outbound" },
     ];
+    const refused = [a, b].filter(({ isRefused }) => isRefused);
+    if (refused.length > 0) return refused.map(({ node }) => ({ node, role: "none" }));
     if (a.received && b.received === false) return lost(a, b);
     if (b.received && a.received === false) return lost(b, a);
     const unknown = [a, b].filter(({ isKnown }) => !isKnown);

@@ -2,7 +2,15 @@
 import { HOP_FIXES, hopCause } from "../broken-paths.ts";
 import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf, nodeObjects, type Unchecked, uniqueSorted } from "./findings.ts";
-import { attributeToEnds, isBlackHole, isDown, type Path, type Paths } from "./paths.ts";
+import {
+  attributeToEnds,
+  isBlackHole,
+  isDown,
+  localErrorOf,
+  type Path,
+  type Paths,
+  wasNotSent,
+} from "./paths.ts";
 
 type Agents = MeshEvidence["agents"];
 
@@ -151,12 +159,23 @@ export function uncheckedForwarding(paths: Paths, isUnexplained: IsUnexplained):
     }));
 }
 
+/** Probes that their own host refused. A reply to the other end's probe does not prove that this one can send. */
+export function unsentProbes(paths: Paths, isUnexplained: IsUnexplained): Unchecked[] {
+  return paths.all
+    .filter((path) => wasNotSent(path) && isUnexplained(path))
+    .map((path) => ({
+      checks: ["paths"],
+      nodes: [path.from],
+      reason: `the host's routes or firewall kept the agent from sending probes (${localErrorOf(path)})`,
+    }));
+}
+
 /** The minimum for IPv6 (RFC 8200, section 5). */
 const MIN_MTU = 1280;
 
 /** There is one setting for the whole mesh, so all paths give one finding, with the smallest MTU. */
-export function mtuFindings(paths: Paths): Finding[] {
-  const holes = paths.all.filter(isBlackHole);
+export function mtuFindings(paths: Paths, isUnexplained: IsUnexplained): Finding[] {
+  const holes = paths.all.filter(isBlackHole).filter(isUnexplained);
   const measured = ({ pathMtu, small }: Path) => pathMtu ?? small.size;
   const [worst] = holes.toSorted((a, b) => measured(a) - measured(b));
   if (worst === undefined) return [];

@@ -15,6 +15,11 @@ import {
 } from "./doctor-support.ts";
 import { KGCTL, kgctl, kgctlOutput, startMesh } from "./support.ts";
 
+const COVERAGE = `Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
+Looked up routes in the kernels of 5 nodes, and pinged pods on 5.
+To check TCP, UDP, Services and DNS from real pods, run \`kgctl connectivity test\`.
+`;
+
 describe("kgctl doctor", () => {
   let lab: Lab;
   before(async () => {
@@ -30,7 +35,7 @@ describe("kgctl doctor", () => {
         environment: { KUBECONFIG: lab.controlPlane.kubeconfig, FAKETIME_DONT_FAKE_MONOTONIC: "1" },
       },
     );
-    assert.equal(stdout, "The mesh is healthy. Checked 5 nodes, 1 Peer, 5 agents and 14 paths.\n");
+    assert.equal(stdout, `The mesh is healthy. ${COVERAGE}`);
     assert.equal(status, 0);
   });
 
@@ -48,8 +53,7 @@ describe("kgctl doctor", () => {
   Fix:   Allow inbound UDP port 51820 to 203.0.113.11 (north-1), in host firewalls, security groups
          and routers.
 
-Found 1 error and 0 warnings. Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
-`,
+Found 1 error and 0 warnings. ${COVERAGE}`,
         );
         assert.equal(status, 1);
       },
@@ -102,7 +106,7 @@ Found 1 error and 0 warnings. Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
     await whileBroken(lab, fault, async () => {
       assert.match((await onlyFinding(lab, "warning annotation-invalid north-2")).cause, /"nonsense"/);
       const text = await kgctlOutput(lab, "doctor", "--fail-on=warning", "--ignore=annotation-invalid");
-      assert.match(text, /^The mesh is healthy\. .* Ignored 1 finding\.\n$/);
+      assert.match(text, /^The mesh is healthy\. .* Ignored 1 finding\.\n/);
     });
   });
 

@@ -14,12 +14,12 @@ export function reportText(report: DoctorReport, colours: Palette): string[] {
   const blocks = [
     ...report.findings.map((finding) => findingLines(finding, colours)),
     ...(unchecked.length === 0 ? [] : [[colours.yellow("Not checked:"), ...unchecked]]),
-    [summaryLine(report, colours)],
+    [summaryLine(report, colours), ...coverageLines(report)],
   ];
   return paragraphs(blocks);
 }
 
-function findingLines(finding: Finding<string>, colours: Palette): string[] {
+export function findingLines(finding: Finding<string>, colours: Palette): string[] {
   const { severity, code, objects, cause, fix, details } = finding;
   const about = groupBy(objects, ({ kind }) => kind).map((group) => {
     const [{ kind }] = group;
@@ -42,6 +42,15 @@ function uncheckedText({ checks, nodes, reason }: Unchecked): string {
 export function labelled(label: string, text: string): string[] {
   const lines = wrap(text, WIDTH - 2 - label.length);
   return lines.map((line, index) => `  ${index === 0 ? label : " ".repeat(label.length)}${line}`);
+}
+
+/** Says how far the verdict reaches. */
+function coverageLines({ summary: { agents, kernels, nodesWithPods } }: DoctorReport): string[] {
+  if (agents === 0) return [];
+  return [
+    `Looked up routes in the kernels of ${count(kernels, "node")}, and pinged pods on ${nodesWithPods}.`,
+    "To check TCP, UDP, Services and DNS from real pods, run `kgctl connectivity test`.",
+  ];
 }
 
 function summaryLine({ result, findings, unchecked, summary }: DoctorReport, colours: Palette): string {

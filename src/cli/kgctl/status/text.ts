@@ -7,6 +7,7 @@ import type {
   Traffic,
   Tunnel,
   TunnelCounts,
+  TunnelVerdict,
 } from "../../../status/cluster/index.ts";
 import { groupBy } from "../../../status/doctor/index.ts";
 import type { Palette } from "../../output/terminal.ts";
@@ -21,13 +22,14 @@ export interface TextOptions {
 const MAX_ROWS = 20;
 const MAX_NAMES = 3;
 
-type State = keyof AgentCounts | keyof TunnelCounts | "broken";
+type State = keyof AgentCounts | TunnelVerdict;
 
 /** A shortened table keeps the rows with the highest `urgency`. */
 const STATES: Readonly<Record<State, { readonly color?: keyof Palette; readonly urgency: number }>> = {
   ready: { color: "green", urgency: 0 },
   active: { color: "green", urgency: 0 },
   idle: { urgency: 0 },
+  offline: { urgency: 0 },
   unknown: { color: "yellow", urgency: 1 },
   "no-handshake": { color: "yellow", urgency: 2 },
   stale: { color: "red", urgency: 3 },
@@ -56,7 +58,7 @@ function overview(status: ClusterStatus, options: TextOptions): string[] {
   return [
     `Mesh:     ${size} (granularity ${mesh.granularity}, subnet ${mesh.subnet}${mode})`,
     `Agents:   ${countsText(summary.agents, options)}`,
-    `Tunnels:  ${countsText(summary.tunnels, options)}`,
+    `Tunnels:  ${countsText(summary.tunnelVerdicts ?? summary.tunnels, options)}`,
     ...(brokenPaths.length > 0 ? [`Paths:    ${brokenPaths.length} ${stateText("broken", options)}`] : []),
     ...(failoverBlockedBy ? [`Failover: off, because of the agents on ${names(failoverBlockedBy)}`] : []),
     ...(status.checkInsNeededBy ? [`Liveness: ${checkInsText(status.checkInsNeededBy)}`] : []),
@@ -81,21 +83,21 @@ function locationTable({ locations }: ClusterStatus, options: TextOptions): stri
 function nodeTable(nodes: readonly NodeSummary[], options: TextOptions): string[] {
   return rows(nodes, options, {
     header: ["NODE", "LOCATION", "ROLE", "AGENT", "TUNNEL IP", "TUNNELS", "RECEIVED", "SENT"],
-    urgency: ({ role, agent, tunnels }) =>
+    urgency: ({ role, agent, tunnels, tunnelVerdicts = tunnels }) =>
       Math.max(
         STATES[role === "excluded" ? "not-ready" : agent.state].urgency,
         // Otherwise one failed node would be hidden among the others, which all have a tunnel to it.
-        Math.min(0.5, urgencyOf(tunnels ?? {})),
+        Math.min(0.5, urgencyOf(tunnelVerdicts ?? {})),
         role === "leader" ? 0.25 : 0,
       ),
-    cells: ({ name, location, role, standby, agent, tunnelIP, tunnels, traffic }) => [
+    cells: ({ name, location, role, standby, agent, tunnelIP, tunnels, tunnelVerdicts, traffic }) => [
       name,
       locationText(location),
       role === "excluded" ? options.colors.red(role) : standby ? "standby" : role,
       stateText(agent.state, options),
       ...(tunnels === undefined
         ? []
-        : [tunnelIP ?? "", countsText(tunnels, options), ...trafficCells(traffic)]),
+        : [tunnelIP ?? "", countsText(tunnelVerdicts ?? tunnels, options), ...trafficCells(traffic)]),
     ],
   });
 }
@@ -103,14 +105,14 @@ function nodeTable(nodes: readonly NodeSummary[], options: TextOptions): string[
 function peerTable(peers: readonly PeerSummary[], options: TextOptions): string[] {
   return rows(peers, options, {
     header: ["PEER", "ALLOWED IPS", "TUNNELS", "HANDSHAKE", "FROM PEER", "TO PEER"],
-    urgency: ({ excludedBecause, tunnels }) =>
-      excludedBecause === undefined ? urgencyOf(tunnels) : STATES["not-ready"].urgency,
-    cells: ({ name, allowedIPs, excludedBecause, tunnels, handshakeAgeSeconds, traffic }) => [
+    urgency: ({ excludedBecause, tunnels, tunnelVerdicts }) =>
+      excludedBecause === undefined ? urgencyOf(tunnelVerdicts ?? tunnels) : STATES["not-ready"].urgency,
+    cells: ({ name, allowedIPs, excludedBecause, tunnels, tunnelVerdicts, handshakeAgeSeconds, traffic }) => [
       name,
       names(allowedIPs),
       ...(excludedBecause === undefined
         ? [
-            countsText(tunnels, options),
+            countsText(tunnelVerdicts ?? tunnels, options),
             ageText(handshakeAgeSeconds, tunnels.unknown),
             ...trafficCells(traffic),
           ]
@@ -119,18 +121,10 @@ function peerTable(peers: readonly PeerSummary[], options: TextOptions): string[
   });
 }
 
-function tunnelTable({ tunnels, brokenPaths = [] }: ClusterStatus, options: TextOptions): string[] {
+function tunnelTable({ tunnels }: ClusterStatus, options: TextOptions): string[] {
   if (tunnels === undefined)
     return ["There are too many tunnels to list. Select some with --node or --location."];
-  const broken = new Set(
-    brokenPaths.flatMap(({ kind, from, to }) => (kind === "tunnel" ? `${from} ${to.kind} ${to.name}` : [])),
-  );
-  // A session outlives its path by up to three minutes.
-  const stateOf = ({ state, ends: [a, b] }: Tunnel): State =>
-    broken.has(`${a.name} ${b.kind} ${b.name}`) ||
-    (b.kind === "Node" && broken.has(`${b.name} Node ${a.name}`))
-      ? "broken"
-      : state;
+  const stateOf = ({ state, verdict }: Tunnel) => verdict ?? state;
   return rows(tunnels, options, {
     header: ["FROM", "TO", "ENDPOINT", "TUNNEL", "HANDSHAKE", "RECEIVED", "SENT"],
     urgency: (tunnel) => STATES[stateOf(tunnel)].urgency,

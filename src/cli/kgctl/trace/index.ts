@@ -1,5 +1,6 @@
 /** `kgctl trace`. */
 
+import { Agents } from "../../../inspection/agents/index.ts";
 import { type Cluster, readMesh, refusal, resolveTerminal } from "../../../inspection/index.ts";
 import { quoted } from "../../../mesh/index.ts";
 import { type Terminal, type Trace, TracedMesh, tracePath } from "../../../mesh/trace/index.ts";
@@ -10,12 +11,14 @@ import { palette, withProgress } from "../../output/terminal.ts";
 import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
-import { traceText } from "./text.ts";
+import { breaks, type HopReports, traceText } from "./text.ts";
+
+const AGENT_TIMEOUT_MS = 3_000;
 
 export const trace = defineAction({
   usage: "FROM TO [FLAGS]",
   description:
-    "FROM and TO are [pod/]NAMESPACE/NAME, [node/]NAME, [peer/]NAME or an IP address. No packet is sent: the hops follow from the routes, firewall rules and allowed IPs that are planned for each host. Exit codes: 0 if there is a path in both directions; 3 if there is none; 1 for other errors; 2 for invalid arguments.",
+    "FROM and TO are [pod/]NAMESPACE/NAME, [node/]NAME, [peer/]NAME or an IP address. No packet is sent: the hops follow from the routes, firewall rules and allowed IPs that are planned for each host. A hop is marked if an agent reports it as broken. Exit codes: 0 if the plan has a path in both directions; 3 if there is none; 1 for other errors; 2 for invalid arguments.",
   flags: {
     output: OUTPUT_FLAG,
     via: optionalFlag({
@@ -32,14 +35,41 @@ export const trace = defineAction({
   async run(values, io, _given, [from = "", to = ""]) {
     const result = await withInstallation(values, (client) =>
       withProgress(io, "Reading the cluster", async () => {
-        const { input } = await readMesh(client, meshSelection(values));
-        return traceBetween(from, to, values.via, { client, input, mesh: new TracedMesh(input) });
+        const { input, daemonSet } = await readMesh(client, meshSelection(values));
+        const planned = await traceBetween(from, to, values.via, {
+          client,
+          input,
+          mesh: new TracedMesh(input),
+        });
+        const agents = await Agents.find(client, daemonSet, values, { timeoutMs: AGENT_TIMEOUT_MS });
+        return { ...planned, ...(await askAboutHops(planned, agents)) };
       }),
     );
     io.print(values.output === "json" ? jsonLines(result) : traceText(result, palette(io)));
     return result.reachable ? EXIT.ok : EXIT.excluded;
   },
 });
+
+/** The plan needs no agent, so one that cannot be asked is only noted. */
+async function askAboutHops({ request, reply }: Trace, agents: Agents): Promise<HopReports> {
+  const hops = [...request.hops, ...(reply?.hops ?? [])].filter(({ transport }) => transport !== "local");
+  const nodes = new Set(
+    hops.flatMap(({ from, to }) => [from, to]).flatMap(({ kind, name }) => (kind === "node" ? name : [])),
+  );
+  const reports = await Promise.all(
+    [...nodes].map(async (node) => {
+      const status = await agents.status(node);
+      const broken = status.ok ? status.value.live?.paths?.broken : undefined;
+      return { node, broken: broken?.map((path) => ({ ...path, from: node })) };
+    }),
+  );
+  return {
+    brokenPaths: reports
+      .flatMap(({ broken = [] }) => broken)
+      .filter((path) => hops.some((hop) => breaks(path, hop))),
+    unchecked: reports.flatMap(({ node, broken }) => (broken === undefined ? node : [])),
+  };
+}
 
 async function traceBetween(
   from: string,

@@ -1,5 +1,7 @@
 /** A trace as text. */
 import { type Hop, type Path, placeText, type Trace, type Transport } from "../../../mesh/trace/index.ts";
+import { listOf } from "../../../status/doctor/index.ts";
+import type { ReportedPath } from "../../../status/index.ts";
 import type { Palette } from "../../output/terminal.ts";
 import { paragraphs, table, wrap } from "../../output/text.ts";
 
@@ -13,25 +15,46 @@ const TRANSPORTS: Readonly<Record<Transport, string>> = {
   uplink: "uplink",
 };
 
-export function traceText(trace: Trace, colours: Palette): string[] {
-  const { from, to, request, reply, symmetric, reachable } = trace;
+/** What the agents on a path know about it. */
+export interface HopReports {
+  readonly brokenPaths: readonly ReportedPath[];
+  /** The nodes whose agents could not be asked. */
+  readonly unchecked: readonly string[];
+}
+
+/** In either direction. A path that a follower reports through its leader is broken beyond that leader. */
+export function breaks({ from, to, via = from }: ReportedPath, hop: Hop): boolean {
+  const ends = [hop.from, hop.to].map(({ kind, name }) => `${kind}/${name}`);
+  return ends.includes(`node/${via}`) && ends.includes(`${to.kind.toLowerCase()}/${to.name}`);
+}
+
+export function traceText(trace: Trace & HopReports, colours: Palette): string[] {
+  const { from, to, request, reply, symmetric, reachable, brokenPaths, unchecked } = trace;
   const end = (place: Trace["from"]) =>
     placeText(place) + (place.name === place.address ? "" : ` (${place.address})`);
   const showsReply = reply !== null && (!symmetric || !reachable);
   const blocks = [
-    [`${end(from)} to ${end(to)}`, ...hopTable(request, colours)],
-    ...(showsReply ? [["Replies", ...hopTable(reply, colours)]] : []),
+    [`Planned path from ${end(from)} to ${end(to)}`, ...hopTable(request, brokenPaths, colours)],
+    ...(showsReply ? [["Replies", ...hopTable(reply, brokenPaths, colours)]] : []),
     wrap(verdict(trace)).map(reachable ? String : colours.red),
+    brokenPaths.flatMap(({ from, message }) =>
+      wrap(`Broken now: ${from} reports that ${message}.`).map(colours.red),
+    ),
+    unchecked.length === 0 ? [] : wrap(`Could not ask ${listOf(unchecked)} whether these hops work.`),
   ];
   return paragraphs(blocks);
 }
 
-function hopTable({ hops }: Path, { green, yellow }: Palette): string[] {
+function hopTable(
+  { hops }: Path,
+  broken: readonly ReportedPath[],
+  { green, red, yellow }: Palette,
+): string[] {
   if (hops.length === 0) return [];
   const rows = hops.map((hop) => [
     placeText(hop.from),
     placeText(hop.to),
-    TRANSPORTS[hop.transport],
+    TRANSPORTS[hop.transport] + (broken.some((path) => breaks(path, hop)) ? red(" (broken)") : ""),
     hop.transport === "local" ? "-" : hop.encrypted ? green("yes") : yellow("no"),
     hop.masqueraded ? `${hop.source} (masqueraded)` : hop.source,
     hop.route ?? "-",

@@ -1,10 +1,10 @@
 /** The fields of the mesh, a node, a Peer, a location and a joined cluster, and the lists of their members. */
 import type { NodeSummary, PeerSummary, Traffic } from "../../../status/cluster/index.ts";
-import { AgentCounts, AgentState, PeerState, Role, State, TunnelCounts } from "../badges.tsx";
+import { AgentCounts, AgentState, Counts, PeerState, Role, State } from "../badges.tsx";
 import { bytesText, handshakeText, numberText, rateText, UNKNOWN } from "../format.ts";
 import { type MeshIndex, nodeEnd } from "../mesh-index.ts";
 import type { Selection } from "../selection.ts";
-import { nodeUrgency, roleOf } from "../states.ts";
+import { nodeUrgency, roleOf, tunnelVerdicts } from "../states.ts";
 import {
   Addresses,
   Ago,
@@ -48,9 +48,9 @@ export function SubjectFields({
 }) {
   const { kind, name } = selection;
   const node = kind === "Node" && index.nodes.get(name);
-  if (node) return <NodeFields index={index} node={node} />;
+  if (node) return <NodeFields node={node} />;
   const peer = kind === "Peer" && index.peers.get(name);
-  if (peer) return <PeerFields index={index} peer={peer} />;
+  if (peer) return <PeerFields peer={peer} />;
   const location = kind === "Location" && index.locations.get(name);
   if (location) {
     return (
@@ -67,7 +67,7 @@ export function SubjectFields({
   return <Fields fields={{ "Allowed IPs": <Addresses items={ranges} limit={6} /> }} />;
 }
 
-function NodeFields({ index, node }: { index: MeshIndex; node: NodeSummary }) {
+function NodeFields({ node }: { node: NodeSummary }) {
   const { name, agent, leader, standby, tookOver, tunnels } = node;
   return (
     <>
@@ -110,9 +110,7 @@ function NodeFields({ index, node }: { index: MeshIndex; node: NodeSummary }) {
           Endpoint: <Addresses items={[node.endpoint]} />,
           "Tunnel IP": node.tunnelIP && <Addresses items={[node.tunnelIP]} />,
           "Pod CIDRs": <Addresses items={node.podCIDRs} limit={MAX_ADDRESSES} />,
-          Tunnels: tunnels && (
-            <TunnelCounts counts={tunnels} broken={index.brokenTunnelCount(nodeEnd(name))} />
-          ),
+          Tunnels: tunnels && <Counts counts={tunnelVerdicts(node)} />,
           ...(tunnels && trafficFields(node.traffic, "Received", "Sent")),
         }}
       />
@@ -120,7 +118,7 @@ function NodeFields({ index, node }: { index: MeshIndex; node: NodeSummary }) {
   );
 }
 
-function PeerFields({ index, peer }: { index: MeshIndex; peer: PeerSummary }) {
+function PeerFields({ peer }: { peer: PeerSummary }) {
   return (
     <>
       <Exclusion reason={peer.excludedBecause} />
@@ -129,7 +127,7 @@ function PeerFields({ index, peer }: { index: MeshIndex; peer: PeerSummary }) {
           Cluster: peer.cluster !== undefined && <Link to={{ kind: "Cluster", name: peer.cluster }} />,
           Endpoint: <Addresses items={[peer.endpoint]} />,
           "Allowed IPs": <Addresses items={peer.allowedIPs} limit={MAX_ADDRESSES} />,
-          Tunnels: <PeerState index={index} peer={peer} />,
+          Tunnels: <PeerState peer={peer} />,
           Handshake: <Figure text={handshakeText(peer.handshakeAgeSeconds, peer.tunnels.unknown > 0)} />,
           ...trafficFields(peer.traffic, "From the Peer", "To the Peer"),
         }}
@@ -188,7 +186,7 @@ export function Members({ index, selection }: { index: MeshIndex; selection: Sel
         {(peer) => (
           <div class="row">
             <Link to={{ kind: "Peer", name: peer.name }} />
-            <PeerState index={index} peer={peer} />
+            <PeerState peer={peer} />
           </div>
         )}
       </CappedList>

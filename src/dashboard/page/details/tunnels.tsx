@@ -6,7 +6,7 @@ import type { Answer } from "../client.ts";
 import { handshakeText, numberText, rateText, rttText } from "../format.ts";
 import { type MeshIndex, memberOf, nodeEnd, tunnelFigures, tunnelSelection } from "../mesh-index.ts";
 import { type Selection, selectionKey } from "../selection.ts";
-import { urgencyOf } from "../states.ts";
+import { urgencyOf, verdictOf } from "../states.ts";
 import { Addresses, AnswerNotice, CappedList, Fields, Figure, Link, Notice, Section } from "../widgets.tsx";
 import { trafficFields } from "./subjects.tsx";
 
@@ -27,7 +27,7 @@ export function TunnelList({ index, selection, answer }: Props) {
       .map((tunnel) => {
         const [a, b] = tunnel.ends;
         const [near, far] = isNear(a) ? [a, b] : [b, a];
-        return { tunnel, near, far, urgency: urgencyOf(index.tunnelState(tunnel)) };
+        return { tunnel, near, far, urgency: urgencyOf(verdictOf(tunnel)) };
       })
       .sort((a, b) => b.urgency - a.urgency);
   }, [index, selection, leader, all]);
@@ -54,7 +54,7 @@ export function TunnelList({ index, selection, answer }: Props) {
                   {hasOneNearEnd ? "" : `${near.name} `}↔ {far.kind === "Peer" && "Peer "}
                   {far.name}
                 </Link>
-                <TunnelState index={index} tunnel={tunnel} />
+                <TunnelState tunnel={tunnel} />
               </div>
               <Fields
                 fields={{
@@ -86,7 +86,7 @@ export function TunnelDetails({ index, selection, answer = { value: [] } }: Prop
     <>
       <Fields
         fields={{
-          State: <TunnelState index={index} tunnel={tunnel} />,
+          State: <TunnelState tunnel={tunnel} />,
           Ends: (
             <>
               <Link to={{ kind: a.kind, name: a.name }} />, <Link to={{ kind: b.kind, name: b.name }} />

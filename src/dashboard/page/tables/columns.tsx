@@ -1,10 +1,10 @@
 /** The columns of each table. */
 import type { LocationSummary, NodeSummary, PeerSummary, Tunnel } from "../../../status/cluster/index.ts";
 import type { MemberRow, ServiceRow } from "../../api/index.ts";
-import { AgentCounts, AgentState, PeerState, Role, State, TunnelCounts, TunnelState } from "../badges.tsx";
+import { AgentCounts, AgentState, Counts, PeerState, Role, State, TunnelState } from "../badges.tsx";
 import { handshakeText, numberText, rateText, UNKNOWN } from "../format.ts";
 import { type MeshIndex, nodeEnd, tunnelFigures, tunnelSelection } from "../mesh-index.ts";
-import { nodeUrgency, roleOf, urgencyOf, worstUrgency } from "../states.ts";
+import { nodeUrgency, roleOf, tunnelVerdicts, urgencyOf, verdictOf, worstUrgency } from "../states.ts";
 import { Addresses, Figure, Inline, Link, Message, Muted, NodeLinks } from "../widgets.tsx";
 import type { Column } from "./table.tsx";
 
@@ -61,8 +61,7 @@ export function locationColumns(index: MeshIndex): Column<LocationSummary>[] {
   ];
 }
 
-export function nodeColumns(index: MeshIndex): Column<NodeSummary>[] {
-  const broken = ({ name }: NodeSummary) => index.brokenTunnelCount(nodeEnd(name));
+export function nodeColumns(): Column<NodeSummary>[] {
   // Only a leader has tunnels, so the traffic of other nodes is not unknown.
   const rate = (value: number | undefined, { tunnels }: NodeSummary) => (tunnels ? rateText(value) : "");
   return [
@@ -81,15 +80,15 @@ export function nodeColumns(index: MeshIndex): Column<NodeSummary>[] {
     addresses("Pod CIDRs", ({ podCIDRs }) => podCIDRs),
     {
       title: "Tunnels",
-      value: (node) => node.tunnels && worstUrgency({ ...node.tunnels, broken: broken(node) }),
-      cell: (node) => node.tunnels && <TunnelCounts counts={node.tunnels} broken={broken(node)} />,
+      value: (node) => node.tunnels && worstUrgency(tunnelVerdicts(node)),
+      cell: (node) => node.tunnels && <Counts counts={tunnelVerdicts(node)} />,
     },
     figure("Received", ({ traffic }) => traffic?.receivedBytesPerSecond, rate),
     figure("Sent", ({ traffic }) => traffic?.sentBytesPerSecond, rate),
   ];
 }
 
-export function peerColumns(index: MeshIndex): Column<PeerSummary>[] {
+export function peerColumns(): Column<PeerSummary>[] {
   return [
     { title: "Peer", value: ({ name }) => name, cell: ({ name }) => <Link to={{ kind: "Peer", name }} /> },
     {
@@ -100,13 +99,8 @@ export function peerColumns(index: MeshIndex): Column<PeerSummary>[] {
     addresses("Allowed IPs", ({ allowedIPs }) => allowedIPs),
     {
       title: "Tunnels",
-      value: ({ name, tunnels, excludedBecause }) =>
-        worstUrgency({
-          ...tunnels,
-          excluded: excludedBecause ? 1 : 0,
-          broken: index.brokenTunnelCount({ kind: "Peer", name }),
-        }),
-      cell: (peer) => <PeerState index={index} peer={peer} />,
+      value: (peer) => worstUrgency({ ...tunnelVerdicts(peer), excluded: peer.excludedBecause ? 1 : 0 }),
+      cell: (peer) => <PeerState peer={peer} />,
     },
     figure(
       "Handshake",
@@ -119,7 +113,7 @@ export function peerColumns(index: MeshIndex): Column<PeerSummary>[] {
 }
 
 /** Traffic is as the first end sees it. */
-export function tunnelColumns(index: MeshIndex): Column<Tunnel>[] {
+export function tunnelColumns(): Column<Tunnel>[] {
   return [
     {
       title: "Tunnel",
@@ -128,8 +122,8 @@ export function tunnelColumns(index: MeshIndex): Column<Tunnel>[] {
     },
     {
       title: "State",
-      value: (tunnel) => urgencyOf(index.tunnelState(tunnel)),
-      cell: (tunnel) => <TunnelState index={index} tunnel={tunnel} />,
+      value: (tunnel) => urgencyOf(verdictOf(tunnel)),
+      cell: (tunnel) => <TunnelState tunnel={tunnel} />,
     },
     figure(
       "Handshake",

@@ -51,11 +51,11 @@ export function Tables({ table, index, tunnels }: Props) {
     const nameOf = ({ name }: { name: string }) => name;
     return {
       locations: index && build(index.status.locations, locationColumns(index), TERMS.location, nameOf),
-      nodes: index && build(index.status.nodes, nodeColumns(index), TERMS.node, nameOf),
-      peers: index && build(index.status.peers, peerColumns(index), TERMS.peer, nameOf),
+      nodes: index && build(index.status.nodes, nodeColumns(), TERMS.node, nameOf),
+      peers: index && build(index.status.peers, peerColumns(), TERMS.peer, nameOf),
       tunnels:
         index &&
-        build(tunnelRows, tunnelColumns(index), TERMS.tunnel, (row) => selectionKey(tunnelSelection(row))),
+        build(tunnelRows, tunnelColumns(), TERMS.tunnel, (row) => selectionKey(tunnelSelection(row))),
       services: build(services?.value, SERVICE_COLUMNS, TERMS.service, ({ dnsName }) => dnsName),
       members: build(members?.value, MEMBER_COLUMNS, TERMS.member, ({ name, id }) => `${name} ${id}`),
     };

@@ -182,12 +182,16 @@ describe("kube-apiserver: kgctl peer and trace", () => {
     );
     for (const [name, ip] of Object.entries({ web: "10.244.1.5", db: "10.244.2.7", proxy: "10.0.1.1" }))
       await kubectl(`patch pod ${name} --subresource=status -p {"status":{"podIP":"${ip}"}}`);
-    const text = await kgctl("trace pod/default/web default/db");
+    const [text, withoutAgents] = (await kgctl("trace pod/default/web default/db")).split(/\n(?=Could not)/);
+    assert.equal(withoutAgents, "Could not ask a1, a2 and b1 whether these hops work.\n");
     assert.ok(
       read("docs/operate/trace.md").includes(`$ kgctl trace default/web default/db\n${text}\`\`\``),
       text,
     );
-    assert.match(await kgctl("trace default/proxy default/db"), /^Node a1 \(10.0.1.1\) to Pod default\/db/);
+    assert.match(
+      await kgctl("trace default/proxy default/db"),
+      /^Planned path from Node a1 \(10.0.1.1\) to Pod default\/db/,
+    );
     assert.match(await kgctl("trace default/wep a1", 1), /no pod named wep \(did you mean web\?\)/);
     assert.match(await kgctl("trace default/pending a1", 1), /has no address yet/);
     assert.match(await kgctl("trace a1 b11", 1), /did you mean b1\?/);
