@@ -58,6 +58,7 @@ const MAP_FAILOVER = "test/e2e/dashboard/failover.test.ts";
 const MESHMESH_PODS = "test/e2e/cluster/meshmesh.test.ts";
 const MIGRATION = "test/e2e/cluster/migration.test.ts";
 const CHECK_INS = "test/e2e/cluster/check-ins.test.ts";
+const CONNECTIVITY = "test/e2e/cluster/connectivity.test.ts";
 
 const CILIUM_ADD_ON = "test/e2e/cilium/add-on/beside-cilium.test.ts";
 const CILIUM = [BUILD, KUBECTL, HELM, API_SERVER, GO, "scripts/install.sh cilium", "scripts/cilium.sh 1.20"];
@@ -231,7 +232,7 @@ export const SUITES = {
   cluster: {
     full: true,
     paths: ["test/e2e/cluster"],
-    leaveOut: [MESHMESH_PODS, MIGRATION, CHECK_INS],
+    leaveOut: [MESHMESH_PODS, MIGRATION, CHECK_INS, CONNECTIVITY],
     // The hub in two-clusters.test.ts runs the default version on the old etcd.
     needs: [
       BUILD,
@@ -246,26 +247,14 @@ export const SUITES = {
     weight: 2,
     lock: "cluster",
   },
-  "meshmesh-pods": {
-    full: true,
-    paths: [MESHMESH_PODS],
-    needs: [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE],
-    weight: 2,
-    lock: "cluster",
-  },
-  "check-ins": {
-    full: true,
-    paths: [CHECK_INS],
-    needs: [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE],
-    weight: 2,
-    lock: "cluster",
-  },
-  migration: {
-    full: true,
-    paths: [MIGRATION],
-    needs: [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE],
-    weight: 2,
-    lock: "cluster",
+  "meshmesh-pods": onRealCluster(MESHMESH_PODS),
+  "check-ins": onRealCluster(CHECK_INS),
+  connectivity: onRealCluster(CONNECTIVITY),
+  migration: onRealCluster(MIGRATION),
+  "kubernetes-network": {
+    ...onRealCluster("test/e2e/kubernetes-network", "scripts/mcs.sh", "scripts/network-tests.sh"),
+    weight: 3,
+    minutes: 90,
   },
   services: withCoreDns("test/e2e/services/cluster"),
   "services-conformance": withCoreDns("test/e2e/services/conformance"),
@@ -374,9 +363,13 @@ function withDebianWireguardGo(release) {
   };
 }
 
-function withCoreDns(path) {
-  const needs = [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE, "scripts/mcs.sh"];
+function onRealCluster(path, ...moreNeeds) {
+  const needs = [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE, ...moreNeeds];
   return { full: true, paths: [path], needs, weight: 2, lock: "cluster" };
+}
+
+function withCoreDns(path) {
+  return onRealCluster(path, "scripts/mcs.sh");
 }
 
 function hasKernelWireguard() {
