@@ -2,7 +2,7 @@ import { reconcile, start, userspace } from "./agent/costs.ts";
 import { overhead, rest } from "./agent/rest.ts";
 import { leaderSwitch } from "./agent/switch/leader-switch.ts";
 import { apiLoad } from "./api-load/api-load.ts";
-import { realCluster } from "./cluster.ts";
+import { connectivity, realCluster } from "./cluster.ts";
 import { controller } from "./clustermesh/controller.ts";
 import { joinedFailover } from "./clustermesh/failover.ts";
 import { joined } from "./clustermesh/joined.ts";
@@ -64,6 +64,7 @@ export const RECORDINGS = [
   { group: "joined-failover", file: "bench/clustermesh/failover/results.json", benchmarks: [joinedFailover] },
   { group: "tunnels", file: "bench/traffic/results.json", benchmarks: TUNNELS },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
+  { group: "connectivity", file: "bench/kgctl/results.json", benchmarks: [connectivity] },
   { group: "controller", file: "bench/clustermesh/results.json", benchmarks: [controller] },
   { group: "services", file: "bench/clustermesh/services/results.json", benchmarks: SERVICES },
   { group: "meshmesh", file: "bench/meshmesh/results.json", benchmarks: MESHMESH },

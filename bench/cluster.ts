@@ -12,19 +12,7 @@ export const realCluster: Benchmark = {
   method:
     "Runs the `cluster` test suite: Kubernetes 1.37 with kubelets, containerd, kube-proxy and the charts. Loss is counted on four streams of 100 pings a second between pods on different nodes. The first run has to build Kubernetes.",
   async run() {
-    rmSync(FIGURES_FILE, { force: true });
-    const { status, stdout, stderr } = spawnSync(process.execPath, ["scripts/suites.mjs", "cluster"], {
-      encoding: "utf8",
-      maxBuffer: 1 << 26,
-    });
-    writeFileSync(LOG, `${stdout}${stderr}`);
-    if (status !== 0) throw new Error(`the suite failed; see ${LOG}`);
-    const measured = readFigures();
-    const figure = (name: keyof Figures) => {
-      const value = measured[name];
-      if (value === undefined) throw new Error(`the suite did not record ${name}`);
-      return value;
-    };
+    const figure = runSuite("cluster");
     return {
       figures: [
         count("Chart upgrade from the last release: pings lost", figure("lostInUpgrade")),
@@ -44,3 +32,30 @@ export const realCluster: Benchmark = {
     };
   },
 };
+
+export const connectivity: Benchmark = {
+  name: "connectivity",
+  title: "kgctl connectivity test",
+  method:
+    "Runs the `connectivity` test suite, and times the command from its start until it has asked to delete its pods. The cluster has real kubelets, and its nodes already have the image.",
+  async run() {
+    return { figures: [seconds("Four nodes, 210 checks", [runSuite("connectivity")("secondsToTest")], 60)] };
+  },
+};
+
+/** Returns a reader of the figures that the suite has recorded. */
+function runSuite(suite: string): (name: keyof Figures) => number {
+  rmSync(FIGURES_FILE, { force: true });
+  const { status, stdout, stderr } = spawnSync(process.execPath, ["scripts/suites.mjs", suite], {
+    encoding: "utf8",
+    maxBuffer: 1 << 26,
+  });
+  writeFileSync(LOG, `${stdout}${stderr}`);
+  if (status !== 0) throw new Error(`the suite failed; see ${LOG}`);
+  const measured = readFigures();
+  return (name) => {
+    const value = measured[name];
+    if (value === undefined) throw new Error(`the suite did not record ${name}`);
+    return value;
+  };
+}

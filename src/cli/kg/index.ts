@@ -10,6 +10,7 @@ import { installCni } from "./install-cni.ts";
 import { meshmesh } from "./meshmesh.ts";
 import { plan } from "./plan.ts";
 import { stopKilo } from "./stop-kilo.ts";
+import { testPod } from "./test-pod.ts";
 import { tunnel } from "./tunnel.ts";
 import { webhook } from "./webhook.ts";
 
@@ -26,6 +27,7 @@ export const KG_COMMANDS = [
   clustermeshPlan,
   meshmesh,
   webhook,
+  testPod,
   completion,
   version,
 ];

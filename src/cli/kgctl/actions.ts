@@ -5,6 +5,7 @@ import type { Actions } from "./commands.ts";
 export const ACTIONS: Actions = {
   status: async () => (await import("./status/index.ts")).status,
   doctor: async () => (await import("./doctor/index.ts")).doctor,
+  "connectivity test": async () => (await import("./connectivity/index.ts")).test,
   trace: async () => (await import("./trace/index.ts")).trace,
   graph: async () => (await import("./graph/index.ts")).graph,
   dashboard: async () => (await import("./dashboard.ts")).dashboard,

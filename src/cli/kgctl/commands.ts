@@ -2,6 +2,7 @@
 import type { Action } from "../framework/command.ts";
 
 export const GROUPS: Readonly<Record<string, string>> = {
+  connectivity: "Test the network with real pods",
   peer: "Add, list and remove laptops, phones and other machines",
   showconf: "Print WireGuard configurations",
   blocked: "List and release the ranges that stay blocked after a Node is deleted",
@@ -15,6 +16,7 @@ export const GROUPS: Readonly<Record<string, string>> = {
 export const COMMANDS = {
   status: "Show locations, leaders, Peers and tunnels",
   doctor: "Find what is wrong with the mesh, and how to fix it",
+  "connectivity test": "Send real traffic between test pods, Services and nodes",
   trace: "Show the planned hops between two pods, nodes or addresses",
   graph: "Draw the topology",
   dashboard: "Serve a live map of the mesh to a browser on this machine",

@@ -12,6 +12,7 @@ export interface Figures {
   readonly packetsInClear: number;
   readonly tracesLeft: number;
   readonly secondsToJoin: number;
+  readonly secondsToTest: number;
 }
 
 export const FIGURES_FILE = ".build/cluster.figures.json";

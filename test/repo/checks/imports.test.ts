@@ -6,7 +6,7 @@ import { filesBelow, importsOf, read, resolveImport, withoutComments } from "./s
 /** A module may import only modules of later rows. */
 const LAYERS = [
   ["cli"],
-  ["dashboard", "vpn"],
+  ["connectivity", "dashboard", "vpn"],
   ["inspection"],
   ["agent", "clustermesh", "meshmesh", "webhook", "migration", "lab"],
   ["api"],

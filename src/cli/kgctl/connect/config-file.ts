@@ -17,7 +17,7 @@ import {
 } from "../../../vpn/index.ts";
 import { clientConfig, nodeWarnings, registerPeer, rollBack } from "../../../vpn/peers/index.ts";
 import { problemText } from "../../output/plan-problems.ts";
-import { withInterrupt } from "../peer/interrupt.ts";
+import { withInterrupt } from "../interrupt.ts";
 import { withNewFile } from "../peer/output.ts";
 
 /** Resolves to instructions for the user. If it rejects, neither a new Peer nor the file remains. */
@@ -30,7 +30,7 @@ export async function writeConfigFile(session: Session, client: KubeClient): Pro
   await apiServer.refresh();
   // The apps and wg-quick name the tunnel after its file.
   const path = resolve(session.platform.folder, `${options.interface}.conf`);
-  await withInterrupt(name, (signal) =>
+  await withInterrupt(`add Peer ${name}`, (signal) =>
     withNewFile(path, "--interface", async (write) => {
       const writeFor = (peers: PlanInput["peers"]) =>
         write(render(session, { ...mesh.input, peers }, apiServer.list()));

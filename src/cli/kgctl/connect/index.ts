@@ -13,7 +13,7 @@ import {
 import { type Action, defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { withInstallation } from "../clients.ts";
-import { STOP_SIGNALS } from "../peer/interrupt.ts";
+import { STOP_SIGNALS } from "../interrupt.ts";
 import { writeConfigFile } from "./config-file.ts";
 import { CONNECT_FLAGS, type ConnectValues } from "./flags.ts";
 import { createSession } from "./session.ts";

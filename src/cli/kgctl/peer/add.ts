@@ -26,9 +26,9 @@ import { MIN_MTU } from "../../kg/flags.ts";
 import { problemText } from "../../output/plan-problems.ts";
 import { withProgress } from "../../output/terminal.ts";
 import { withInstallation } from "../clients.ts";
+import { withInterrupt } from "../interrupt.ts";
 import { meshSelection } from "../mesh-flags.ts";
 import { ADD_FLAGS, type AddValues, completeAddValues } from "./add-flags.ts";
-import { withInterrupt } from "./interrupt.ts";
 import { qrCode, withNewFile } from "./output.ts";
 
 /** WireGuard's packets then fit the usual 1500 bytes, even if the nodes have jumbo frames. */
@@ -44,7 +44,7 @@ export const add = defineAction({
     const values = completeAddValues(name, flags);
     const { file } = values;
     return withInstallation(values, (client) =>
-      withInterrupt(name, (signal) => {
+      withInterrupt(`add Peer ${name}`, (signal) => {
         const job = { name, values, client, io, signal };
         return file === undefined
           ? addPeer(job)

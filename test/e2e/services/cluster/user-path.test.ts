@@ -114,6 +114,14 @@ describe("Services across two real clusters", () => {
     }
   });
 
+  it("connectivity test passes between the clusters, with DNS and exported Services", async (test) => {
+    const output = await kgctl("connectivity test --context a --context b");
+    test.diagnostic(output);
+    for (const kind of ["source address", "DNS", "Exported Service"])
+      assert.match(output, new RegExp(`${kind} +\\d+ passed$`, "m"));
+    assert.match(output, /^a\/a-1( +\d+\.\d ms| +-){4}$/m);
+  });
+
   it("unexport removes the Service's name and its objects from both clusters", async () => {
     await kgctl("service unexport web -n shop --context b");
     for (const cluster of [a, b]) {
