@@ -46,10 +46,13 @@ interface Site extends TestCluster {
 
 const IMPORT_TIMEOUT_MS = 30_000;
 
-/** Even if every one of a pod's tasks hangs. */
+/** Long enough for a pod to report even if each of its checks times out. */
 const TASKS_TIMEOUT_MS = 120_000;
 
-/** @throws InputError, KubeError, or the signal's reason; the objects are deleted in any case */
+/**
+ * Starts test pods, runs the checks, and deletes what it created, also after a failure or Ctrl-C.
+ * @throws InputError, KubeError, or the signal's reason
+ */
 export async function testConnectivity(
   clusters: readonly TestCluster[],
   options: TestOptions,

@@ -65,7 +65,7 @@ function routeFault(
 ): HostFault[] {
   const [first] = group;
   if (first === undefined) return [];
-  // A cause that selects a part of a pod CIDR matters only if a pod has an address there.
+  // A foreign route or rule that covers only part of a pod CIDR matters only if a pod has an address in it.
   const partsOf = ({ packet: { from, to }, selectors = [] }: typeof first) =>
     selectors.flatMap((selector) =>
       selector &&

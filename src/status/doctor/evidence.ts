@@ -29,7 +29,7 @@ export interface MeshEvidence {
   readonly ciliumConfig?: Readonly<Record<string, unknown>> | undefined;
   /** The Nodes whose condition `NetworkUnavailable` is true. */
   readonly networkUnavailable?: readonly { readonly node: string; readonly reason: string }[] | undefined;
-  /** Set if nothing in the cluster is meant to keep pings away from pods. */
+  /** True if Kilomesh is the CNI and there are no NetworkPolicies, so that every pod should answer pings. */
   readonly hasNoPolicies?: boolean | undefined;
   /** Set if the agents' pods could not be listed. */
   readonly podsUnavailable?: NoAnswer | undefined;

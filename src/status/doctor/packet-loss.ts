@@ -36,7 +36,7 @@ export function lossyPaths(agents: MeshEvidence["agents"]): LossyPath[] {
 }
 
 export function lossFindings(lossy: readonly LossyPath[]): Finding[] {
-  // A forwarded probe also crosses a tunnel and a local hop, which show better where the loss is.
+  // A probe through a gateway crosses two hops, so prefer the probes of single hops to locate the loss.
   const hops = lossy.filter(({ path }) => path !== "forwarded");
   const paths = hops.length > 0 ? hops : lossy.map((path) => ({ ...path, node: path.via ?? path.node }));
   return attributeToEnds(paths).map(({ node, others, failures }) => {

@@ -80,7 +80,7 @@ export function podFindings(losses: readonly PodLoss[], mesh: MeshEvidence): Fin
   });
 }
 
-/** The addresses may be those of deleted pods, so this proves nothing. */
+/** Reports nodes that cannot ping their own pods. It only warns, because those pods may have been deleted. */
 export function silentNodeFindings(
   agents: MeshEvidence["agents"],
   explained: ReadonlySet<string>,
