@@ -18,8 +18,16 @@ export interface KernelFindings {
   readonly attachedPods: number;
 }
 
-/** @throws NetlinkError, FirewallError */
-export async function checkHost(plan: Plan, names: LinkNames, host: HostInspector): Promise<KernelFindings> {
+/**
+ * @param unchangedForMs earlier drops are ignored, because the agent may have repaired their cause, such as a lost link
+ * @throws NetlinkError, FirewallError
+ */
+export async function checkHost(
+  plan: Plan,
+  names: LinkNames,
+  host: HostInspector,
+  unchangedForMs = Number.POSITIVE_INFINITY,
+): Promise<KernelFindings> {
   const routing = host.routing();
   const lookups = queriesFor(samplePackets(plan, names, routing), routing);
   const answers = host.route(lookups.map(({ query }) => query));
@@ -35,7 +43,7 @@ export async function checkHost(plan: Plan, names: LinkNames, host: HostInspecto
   const faults = [
     ...causes.flatMap((group) => routeFault(group, plan.topology.hostname)),
     ...podLinkFaults(plan, routing),
-    ...barrierFaults(plan, await host.barrierDrops()),
+    ...barrierFaults(plan, await host.barrierDrops(unchangedForMs)),
   ];
   return {
     lookups: lookups.length,

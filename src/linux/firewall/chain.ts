@@ -58,6 +58,9 @@ export function kernelSetName(set: AnySetName, family: Family): string {
   return `${set}${family}`;
 }
 
+/** How long the barrier remembers the destination of a packet that it has dropped. */
+export const DROPPED_SECONDS = 10;
+
 /** The set in which the barrier notes the destinations of the packets that it drops. */
 export function droppedSetName(family: Family): string {
   return `dropped${family}`;

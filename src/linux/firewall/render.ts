@@ -2,6 +2,7 @@
 import { comparePrefixes, FAMILIES, type Family, type Prefix } from "../../ip/index.ts";
 import { type Firewall, type SetChange, setsOf } from "../../mesh/index.ts";
 import {
+  DROPPED_SECONDS,
   droppedSetName,
   type FixedChain,
   type Hook,
@@ -61,7 +62,12 @@ function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): s
 }
 
 function renderDroppedSet(family: Family): string[] {
-  const lines = [`typeof ${IP_KEYWORD[family]} daddr`, "size 64", "flags dynamic,timeout", "timeout 10s"];
+  const lines = [
+    `typeof ${IP_KEYWORD[family]} daddr`,
+    "size 64",
+    "flags dynamic,timeout",
+    `timeout ${DROPPED_SECONDS}s`,
+  ];
   return [`  set ${droppedSetName(family)} {`, ...lines.map((line) => `    ${line}`), "  }"];
 }
 

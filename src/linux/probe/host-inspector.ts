@@ -30,7 +30,7 @@ export interface HostInspector {
   neighbours(): Address[];
   /** Whether the host forwards the IPv4 packets that arrive on this link. */
   forwardsFrom(link: string): boolean;
-  barrierDrops(): Promise<Address[]>;
+  barrierDrops(withinMs: number): Promise<Address[]>;
 }
 
 /** struct ndmsg, and the attribute with the address (linux/neighbour.h). */

@@ -6,6 +6,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { listBarrierDrops } from "../../../../src/linux/firewall/barrier-drops.ts";
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
 import { LinkRoles } from "../../../../src/linux/links/roles.ts";
 import { firewallWith } from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
@@ -165,6 +167,15 @@ describe("the barrier", () => {
     ]);
     assert.notEqual(ping.status, 0, "the echo reply is dropped");
     assert.match(run(`ip -n b-pod neighbour show fd71:${NETS.node}::1`), /lladdr/);
+  });
+
+  it("lists the destinations of its drops, but not of those before a given time", async () => {
+    const to = `10.71.${NETS.remote}.77`;
+    const isListed = async (withinMs: number) =>
+      (await listBarrierDrops(withinMs)).some(({ text }) => text === to);
+    assert.deepEqual(senders(to, `via 10.70.0.${ROUTER}`), []);
+    await setTimeout(1_100);
+    assert.deepEqual([await isListed(9_000), await isListed(1_000)], [true, false]);
   });
 
   it("allows an IPv6 next hop for IPv4 only where the plan has one, and still no IPv4 router", async () => {
