@@ -23,6 +23,7 @@ import { failover } from "./mesh/failover/failover.ts";
 import { repairs } from "./mesh/repairs.ts";
 import { processes } from "./meshmesh/processes.ts";
 import { simulation } from "./meshmesh/simulation.ts";
+import { inLocation } from "./traffic/in-location/in-location.ts";
 import { smallPaths } from "./traffic/small-paths.ts";
 import { traffic } from "./traffic/traffic.ts";
 
@@ -63,6 +64,7 @@ export const RECORDINGS = [
   { group: "failover", file: "bench/mesh/failover/results.json", benchmarks: [failover] },
   { group: "joined-failover", file: "bench/clustermesh/failover/results.json", benchmarks: [joinedFailover] },
   { group: "tunnels", file: "bench/traffic/results.json", benchmarks: TUNNELS },
+  { group: "in-location", file: "bench/traffic/in-location/results.json", benchmarks: [inLocation] },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
   { group: "connectivity", file: "bench/kgctl/results.json", benchmarks: [connectivity] },
   { group: "controller", file: "bench/clustermesh/results.json", benchmarks: [controller] },

@@ -12,6 +12,7 @@ import {
   waitUntilSettled,
 } from "../../src/lab/index.ts";
 import { pollUntil } from "../../src/lab/wait.ts";
+import { streamBetween } from "./stream.ts";
 
 export interface Tunnels {
   readonly wireguard: "userspace" | "kernel";
@@ -43,9 +44,6 @@ const RAW = { link: "wg-raw", port: 51_999, table: "99", near: "10.99.0.1", far:
 const POD_RANGE = "10.244.0.0/16";
 
 const MESH_LINK = "kilo0";
-
-/** iperf3 has no time limit of its own. */
-const GRACE_SECONDS = 8;
 
 const TIMEOUT_MS = 30_000;
 
@@ -86,7 +84,6 @@ class LabTunnels implements Tunnels {
   readonly addresses: Tunnels["addresses"];
   readonly #lab: Lab;
   readonly #setup: Setup;
-  #nextPort = 5201;
 
   constructor(lab: Lab, setup: Setup) {
     this.#lab = lab;
@@ -126,7 +123,7 @@ class LabTunnels implements Tunnels {
 
   podStream(seconds: number): Promise<number> {
     const { nearPod, farPod } = this.#setup;
-    return this.#stream(farPod.address, seconds, inPod(nearPod), inPod(farPod));
+    return streamBetween(this.#lab, nearPod, farPod, seconds);
   }
 
   async roundTrip(address: string, pings: number): Promise<number> {
@@ -144,41 +141,6 @@ class LabTunnels implements Tunnels {
   stop(): Promise<void> {
     return this.#lab.stop();
   }
-
-  /** Each stream has its own server, because one that has lost a client turns the next ones away. */
-  async #stream(address: string, seconds: number, from: string[], to: string[]): Promise<number> {
-    const { near, far } = this.#setup;
-    const port = String(this.#nextPort++);
-    const server = await far.startDaemon(`iperf3-${port}`, [
-      ...to,
-      "iperf3",
-      "-s",
-      "-p",
-      port,
-      "--forceflush",
-    ]);
-    try {
-      await pollUntil(async () => server.tail().includes("listening"), {
-        timeoutMs: TIMEOUT_MS,
-        intervalMs: 10,
-      });
-      const client = ["iperf3", "-J", "-c", address, "-p", port, "-t", String(seconds)];
-      const text = await near.run([...from, "timeout", String(seconds + GRACE_SECONDS), ...client]);
-      const { end, error } = JSON.parse(text) as {
-        end: { sum_received?: { bits_per_second: number } };
-        error?: string;
-      };
-      if (end.sum_received === undefined) throw new Error(`iperf3 failed: ${error}`);
-      return end.sum_received.bits_per_second / 1e6;
-    } finally {
-      await server.stop();
-    }
-  }
-}
-
-/** A command prefix that enters a pod's network namespace. */
-function inPod(pod: Pod): string[] {
-  return ["nsenter", `--net=/proc/${pod.prober.hello.inner}/ns/net`];
 }
 
 function podOf(pods: readonly Pod[], host: LabHost): Pod {

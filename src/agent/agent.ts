@@ -71,6 +71,7 @@ export class Agent {
   /** Until they are set, those of the previous agent stay. */
   #vouches: readonly string[] | undefined;
   #wireguardWorks = false;
+  #changedAt = Number.NEGATIVE_INFINITY;
   /** Counts the times that another program changed the routes or rules, and how many of them were repaired. */
   readonly #routeDrifts = { seen: 0, repaired: 0 };
   /** What the last reconcile reported besides the plan, for reporting a switch. */
@@ -117,6 +118,11 @@ export class Agent {
   /** Undefined until a plan has been applied. */
   get planSummary(): PlanSummary | undefined {
     return this.#planSummary;
+  }
+
+  /** The milliseconds since a resync last changed the host. */
+  get unchangedForMs(): number {
+    return this.#deps.clock.elapsed() - this.#changedAt;
   }
 
   /** See `DetourWatch`. */
@@ -279,7 +285,7 @@ export class Agent {
       agent,
       lastContact,
       liveness: () => this.#nodeWatch.liveness(observed.state),
-      isOnVxlanTrial: this.#vxlanTrial.isOnTrial(localNode),
+      vxlanTrials: this.#vxlanTrial.trials(localNode),
       claims: this.#writer.claims,
       detours: this.#detourWatch.detours,
       proxiedServers: this.proxiedServers,
@@ -302,6 +308,7 @@ export class Agent {
     // Publish.
     const { changes, failures, wireguardWorks } = result;
     this.#wireguardWorks = wireguardWorks;
+    if (changes !== undefined) this.#changedAt = clock.elapsed();
     this.#lastReport = {
       host: { facts: observed.facts, discovered: observed.discovered },
       problems: [...result.problems, ...this.#vxlanTrial.problems, ...(takeover?.problems ?? [])],

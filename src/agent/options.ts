@@ -34,6 +34,8 @@ export interface AgentOptions {
   readonly prioritisePrivateAddresses: boolean;
   /** Whether to accept mesh traffic in the host's iptables. */
   readonly iptablesForwardRules: boolean;
+  /** Whether to use VXLAN inside the location. `mesh.encapsulate` applies to neighbours that cannot yet. */
+  readonly vxlan: boolean;
   /** Whether the continuous path checks send probes. */
   readonly probePaths: boolean;
   /** If false, the agent stops checking in while no other agent and no ClusterMesh controller needs that. */
@@ -47,6 +49,8 @@ export interface AgentOptions {
   /** How long the preferred gateway must be healthy before it takes back over. */
   readonly failoverHoldMs: number;
   readonly cniPath: string;
+  /** Whether the CNI file chains the `bandwidth` plugin. */
+  readonly cniBandwidth: boolean;
   /** The directory of the private key. */
   readonly stateFolder: string;
   readonly logLevel: LogLevel;

@@ -29,6 +29,7 @@ import {
   removeApiServerRoutes,
   type Steps,
   VXLAN_LINK,
+  type VxlanTrials,
 } from "../mesh/index.ts";
 import type { DeviceStatus } from "../wireguard/index.ts";
 import { PeerGracePeriod } from "./cluster/grace-periods.ts";
@@ -62,7 +63,7 @@ export interface ClusterView {
   readonly lastContact: number;
   /** Called in the step that reads the cached Nodes, so that both describe the same moment. */
   readonly liveness: () => Liveness;
-  readonly isOnVxlanTrial: boolean;
+  readonly vxlanTrials: VxlanTrials;
   readonly claims?: PlanInput["claims"];
   readonly detours: OwnHost["detours"];
   readonly proxiedServers: readonly Address[];
@@ -125,7 +126,7 @@ export class Reconciler {
   }
 
   *plan(observed: ObservedHost, view: ClusterView, resync: Resync): Steps<AgentPlan> {
-    const { localNode, agent, lastContact, liveness, isOnVxlanTrial, claims, detours, proxiedServers } = view;
+    const { localNode, agent, lastContact, liveness, vxlanTrials, claims, detours, proxiedServers } = view;
     const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
     const { hostname, mesh } = this.#options;
     const { now, facts, discovered, state } = observed;
@@ -134,7 +135,7 @@ export class Reconciler {
     const isSilent = apiServerAttempt(now - lastContactSeconds) > 0;
     const serverRoutes = hostRoutesTo(state, servers);
     if (!isSilent) this.#contactBypassedMesh = serverRoutes.length === 0;
-    const vxlan = { isNeeded: hostNeedsVxlan(localNode, discovered, mesh), isOnTrial: isOnVxlanTrial };
+    const uses = { forIPv6: hostNeedsVxlan(localNode, discovered, mesh), forAll: this.#options.vxlan };
     const planned = yield* planAgent(
       {
         hostname,
@@ -167,7 +168,7 @@ export class Reconciler {
       },
       {
         publicKey,
-        agent: { ...agent, vxlan: this.#dualStack.vxlanSupport(localNode, vxlan) },
+        agent: { ...agent, vxlan: this.#dualStack.vxlanSupport(localNode, uses, vxlanTrials) },
         discovered,
         cniCompatibilityIP: overlayOf(mesh).announcedAddress(facts.links),
         lastContactBypassedMesh: this.#contactBypassedMesh,

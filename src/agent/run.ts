@@ -163,7 +163,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
       const [plan, summary] = [agent?.plan, agent?.planSummary];
       if (plan === undefined || summary === undefined) return undefined;
       return rounds.run(summary.probes, {
-        check: () => checkHost(agent?.plan ?? plan, links, hostInspector),
+        check: () => checkHost(agent?.plan ?? plan, links, hostInspector, agent?.unchangedForMs),
         podCandidates: () => ownPodCandidates(summary, hostInspector.neighbours()),
       });
     },
@@ -314,7 +314,9 @@ async function connectHost(options: AgentOptions, log: Logger, resources: Resour
   const firewall = createFirewallDriver({ links, onWarning });
   resources.push(() => firewall.close());
   const { cniPath: path, stateFolder } = options;
-  const cni = options.mesh.cni ? createCniFile({ path, stateFolder }) : undefined;
+  const cni = options.mesh.cni
+    ? createCniFile({ path, stateFolder, bandwidth: options.cniBandwidth })
+    : undefined;
   const host = createHost({ links, device, firewall, cni });
   resources.push(() => host.close());
   return { host, device, links };

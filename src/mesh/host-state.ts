@@ -53,11 +53,11 @@ export interface IpipLink extends LinkState {
 export type VxlanLink = Pick<LinkState, "up" | "mtu">;
 
 /**
- * An address that Kilomesh adds to one of the host's own links: a link-local next hop on the private link, or a
- * source address on the loopback.
+ * An address that Kilomesh adds to a link: a link-local next hop on the private link, or the pods' gateway on the
+ * loopback or the VXLAN link.
  */
 export interface HostAddress {
-  readonly link: "private" | "loopback";
+  readonly link: "private" | "loopback" | "vxlan";
   readonly address: Address;
 }
 

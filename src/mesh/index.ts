@@ -85,7 +85,13 @@ export { autoMtu, configuredMtu, innerMtu, MIN_MTU, PADDING, routeMtu } from "./
 export { peerRouteProblems } from "./plan/peer-routes.ts";
 export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
 export type { StaleNode } from "./plan/stale-nodes.ts";
-export { startsVxlanTrial, type VxlanProbe, type VxlanTrial } from "./plan/vxlan-trial.ts";
+export {
+  sharesVxlanTrial,
+  startingVxlanTrials,
+  type VxlanProbe,
+  type VxlanTrial,
+  type VxlanTrials,
+} from "./plan/vxlan-trial.ts";
 export * from "./problems.ts";
 export * from "./steps.ts";
 export { requestedLocationIPs } from "./topology/allowed-location-ips.ts";

@@ -43,7 +43,7 @@ export const STALE_METRIC = UNREACHABLE_METRIC + 2;
 /** The IPIP link. Kilo uses `tunl0`, but that link is shared with other software and cannot be deleted. */
 export const IPIP_LINK = "kilo-ipip";
 
-/** The link that encapsulates what IPIP cannot: IPv6 packets, and all packets on an IPv6 network. */
+/** The link for `--vxlan`, and for what IPIP cannot carry: IPv6 packets, and all packets on an IPv6 network. */
 export const VXLAN_LINK = "kilo-vxlan";
 
 /** The same name as in Kilo, so that pods stay connected when kg replaces Kilo's agent. */

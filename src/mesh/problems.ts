@@ -117,8 +117,10 @@ export const PROBLEM_REASONS = {
   "subnet-overlaps": "The subnet of tunnel addresses overlaps other addresses of the cluster.",
   "underlay-mtu-too-small":
     "The network below the mesh cannot carry 1280-byte packets in one piece. IPv4 uses smaller packets, and IPv6 depends on fragments.",
+  "vxlan-unavailable":
+    "This host should use VXLAN inside its location, but cannot. It uses the path of `--encapsulate`, which a cloud may drop.",
   "vxlan-unanswered":
-    "A neighbour does not answer over the VXLAN link, which an upgrade has added. This host keeps routing inside its location without VXLAN.",
+    "A neighbour does not answer over the VXLAN link, which an upgrade or --vxlan has added. This host keeps routing inside its location without VXLAN.",
 } as const;
 
 export type ProblemReason = keyof typeof PROBLEM_REASONS;

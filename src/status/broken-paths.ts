@@ -58,12 +58,13 @@ type TunnelCause =
   | "replies-lost"
   | "udp-blocked";
 
-const ENCAPSULATE = "set `mesh.encapsulate=always` (`--encapsulate=always`) or `mesh.granularity=full`";
+const ENCAPSULATE =
+  "set `mesh.vxlan=true` (`--vxlan`), or for IPIP `mesh.encapsulate=always` (`--encapsulate=always`)";
 
 export const HOP_FIXES: Readonly<Record<HopCause, string>> = {
-  "ipip-blocked": `Allow IP protocol 4 between the nodes, and UDP port ${VXLAN_PORT} if they or their pods use IPv6. If the network cannot carry it, set \`mesh.granularity=full\`, or \`mesh.encapsulate=never\` on one layer-2 network.`,
+  "ipip-blocked": `Allow IP protocol 4 between the nodes, or UDP port ${VXLAN_PORT} if they use IPv6 or \`mesh.vxlan\`. If the network cannot carry IPIP, as in Azure, set \`mesh.vxlan=true\`, or beside Cilium \`mesh.granularity=cross\`.`,
   "neighbour-unreachable":
-    "Check that both nodes are running. Allow all traffic between their internal IPs, including IP protocol 4 if IPIP is in use. If they share no network, give them different locations.",
+    "Check that both nodes are running. Allow all traffic between their internal IPs, including VXLAN or IPIP if that is in use. If they share no network, give them different locations.",
   "not-layer-2": `To carry pod traffic across the router, ${ENCAPSULATE}.`,
   "pod-traffic-dropped": `If the network carries only the nodes' own addresses, as cloud and routed networks do, ${ENCAPSULATE}. Otherwise allow the pod network in the hosts' firewalls.`,
 };

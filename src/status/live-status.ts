@@ -35,6 +35,8 @@ export interface AgentSettings {
   /** The pool of tunnel addresses, as a CIDR. */
   readonly subnet: string;
   readonly encapsulate: Encapsulation;
+  /** Absent without `--vxlan`. */
+  readonly vxlan?: true | undefined;
   readonly compatibility: Compatibility;
   readonly topologyLabel: string;
   readonly interface: string;

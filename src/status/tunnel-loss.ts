@@ -30,7 +30,7 @@ export function lossFix(loss: Loss, end: string, inbound: string, outbound: stri
     outbound: `Allow outbound ${outbound} from ${end}, ${PLACES}.`,
     both: `Allow inbound ${inbound} (${end}) and outbound ${outbound}, ${PLACES}. ${override}`,
     unknown: `Allow inbound ${inbound} (${end}) and the replies, ${PLACES}. ${override}`,
-    nat: `Forward a UDP port of the router to WireGuard's port on ${end}, and put the router's address and port in its ${ANNOTATIONS.forceEndpoint} annotation. Or give one end a public address, or both ends IPv6. In a cloud, or if a private network joins them, allow the port in its firewall.`,
+    nat: `Forward a UDP port of the router to WireGuard's port on ${end}, and put the router's address and port in its ${ANNOTATIONS.forceEndpoint} annotation. Or give one end a public address, or both ends IPv6. In a cloud, or if a private network joins them, allow the port in its firewall. If their locations have other nodes with a public address, use \`mesh.granularity=location\` with \`mesh.vxlan=true\`.`,
     none: "Allow ICMP and pod traffic on the WireGuard interface in the hosts' firewalls, and check that no other route covers the tunnel subnet. After a leader change, run this check again.",
   };
   return fixes[loss];

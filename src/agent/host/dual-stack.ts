@@ -10,6 +10,7 @@ import {
   type Plan,
   type Unavailable,
   type VxlanSupport,
+  type VxlanTrials,
 } from "../../mesh/index.ts";
 
 const OPTIONAL_PARTS: readonly ApplyFailure["part"][] = ["vxlan", "private", "loopback"];
@@ -27,7 +28,7 @@ function isIPv6Disabled({ part, code }: ApplyFailure): boolean {
   return part === "route" && code === "EACCES";
 }
 
-/** Whether the host uses the VXLAN link once it has neighbours. A new Node has no internal IP annotation yet. */
+/** Whether the host uses the VXLAN link for IPv6 once it has neighbours. A new Node has no internal IP annotation yet. */
 export function hostNeedsVxlan(
   node: NodeObject,
   discovered: DiscoveredAddresses,
@@ -47,12 +48,20 @@ export class DualStackSupport {
    * Tells neighbours not to send VXLAN packets that this host cannot receive, or may not while it is on trial.
    * Until its first attempt, a restarted agent repeats what its Node says.
    */
-  vxlanSupport(node: NodeObject, link: { isNeeded: boolean; isOnTrial: boolean }): VxlanSupport {
+  vxlanSupport(
+    node: NodeObject,
+    uses: Record<keyof VxlanTrials, boolean>,
+    trials: VxlanTrials,
+  ): VxlanSupport {
     const previous = agentInfoOf(node).vxlan;
     this.#lacksVxlan ??= previous.isRefused && !previous.answersProbes;
-    const isOnTrial = link.isNeeded && link.isOnTrial;
-    const answersProbes = link.isNeeded && !this.#lacksVxlan;
-    return { isRefused: this.#lacksVxlan || isOnTrial, answersProbes, isOnTrial };
+    const isOnTrial = uses.forIPv6 && trials.forIPv6;
+    return {
+      isRefused: this.#lacksVxlan || isOnTrial,
+      answersProbes: (uses.forIPv6 || uses.forAll) && !this.#lacksVxlan,
+      isOnTrial,
+      ...(uses.forAll && { forAll: trials.forAll ? "trial" : "active" }),
+    };
   }
 
   /** Call it before the CNI file is written: the bridge plugin enables forwarding without `accept_ra`. */

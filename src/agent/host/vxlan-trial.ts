@@ -3,11 +3,12 @@ import {
   hostProblem,
   type NodeObject,
   type Problem,
-  startsVxlanTrial,
+  startingVxlanTrials,
   VXLAN_LINK,
   VXLAN_PORT,
   type VxlanProbe,
   type VxlanTrial,
+  type VxlanTrials,
 } from "../../mesh/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
@@ -28,7 +29,7 @@ export class VxlanTrialRunner {
   readonly #deps: AgentDependencies;
   readonly #onChange: () => void;
   readonly #queue: WorkQueue;
-  #isOnTrial: boolean | undefined;
+  #trials: VxlanTrials | undefined;
   #trial: VxlanTrial | undefined;
   /** By node name, the number of unanswered rounds, or `answered`. */
   #results = new Map<string, number | "answered">();
@@ -47,10 +48,10 @@ export class VxlanTrialRunner {
   }
 
   /** The first call must get the Node as the previous agent left it. */
-  isOnTrial(localNode: NodeObject): boolean {
+  trials(localNode: NodeObject): VxlanTrials {
     const { topologyLabel } = this.#options.mesh;
-    this.#isOnTrial ??= startsVxlanTrial(localNode, this.#deps.nodes.items().values(), topologyLabel);
-    return this.#isOnTrial;
+    this.#trials ??= startingVxlanTrials(localNode, this.#deps.nodes.items().values(), topologyLabel);
+    return this.#trials;
   }
 
   /** Call it once the plan's routes are installed. */
@@ -64,7 +65,7 @@ export class VxlanTrialRunner {
   get problems(): Problem[] {
     const [node] = [...this.#results].find(([, result]) => Number(result) >= ROUNDS_BEFORE_REPORT) ?? [];
     if (node === undefined) return [];
-    const message = `Node ${node} does not answer over VXLAN, so this host keeps its routes without encapsulation; allow UDP port ${VXLAN_PORT} between the nodes of the location`;
+    const message = `Node ${node} does not answer over VXLAN, so this host keeps its routes without VXLAN; allow UDP port ${VXLAN_PORT} between the nodes of the location`;
     return [hostProblem(this.#options.hostname, "vxlan-unanswered", message)];
   }
 
@@ -82,7 +83,7 @@ export class VxlanTrialRunner {
     }
     const isComplete = this.#unanswered().length === 0;
     const hasPassed = isComplete && this.#results.size > 0 && !this.#trial?.awaitsUpgrade;
-    if (hasPassed) this.#isOnTrial = false;
+    if (hasPassed) this.#trials = { forIPv6: false, forAll: false };
     if (hasPassed || this.problems[0]?.message !== before) this.#onChange();
     if (!isComplete) this.#queue.addAfter(answers.every(Boolean) ? 0 : ROUND_INTERVAL_MS);
   }

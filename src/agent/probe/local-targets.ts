@@ -1,6 +1,6 @@
 /** Builds the probes that start in the location's own network: to next hops, and through the leader. Pure. */
 import { type Address, addressAt, type Family, hostPrefix, type Prefix } from "../../ip/index.ts";
-import { MAIN_TABLE, type Plan, type Route, type Segment } from "../../mesh/index.ts";
+import { MAIN_TABLE, type Plan, type Route, type Segment, sharesVxlanTrial } from "../../mesh/index.ts";
 import { directProbe, isPodAddress, type ProbeTarget, throughOf } from "./addressing.ts";
 
 type Member = Segment["leader"];
@@ -58,7 +58,11 @@ export function hopTargets(context: Context, node: Member): HopTargets[] {
 function likePods(context: Context, node: Member, route: Route): ProbeTarget | undefined {
   const { family } = route.destination;
   const target = { node: node.name, mtu: mtuOf(context, route) };
+  // During a trial of the VXLAN link, packets between the two pod gateways do not travel like those of pods.
+  const isDiverted = sharesVxlanTrial(context.ownNode, node);
   if (route.link === "tunnel") {
+    // The trial takes the IPv6 gateways if there are any.
+    if (isDiverted && node.podCIDRs.every((pods) => pods.family === 4)) return undefined;
     // Each IPIP link has the first address of its pod CIDR. Another CNI's overlay has other gateways.
     const source = context.plan.state.tunnel?.addresses[0]?.address;
     const address = addressAt(route.destination, 1);
@@ -69,8 +73,6 @@ function likePods(context: Context, node: Member, route: Route): ProbeTarget | u
   const source = podAddress(context, family);
   const gateway = podGateway(context, node, family);
   if (source === undefined) return undefined;
-  // During a trial of the VXLAN link, packets between the two pod gateways do not travel like those of pods.
-  const isDiverted = context.ownNode.vxlan.isOnTrial || node.vxlan.isOnTrial;
   if (gateway !== undefined && !isDiverted)
     return { ...target, path, address: gateway, source, through: throughOf(route) };
   // The other node may have no pod address yet, but the request and the reply both carry this one.
@@ -120,7 +122,8 @@ export function forwardedTargets(context: Context, { leader, tunnelAddress }: Se
 function podGateway({ plan }: Context, node: Member, family: Family): Address | undefined {
   const isOnLoopback = family === 6 || node.internalIPs[0]?.address.family === 6;
   const pods = node.podCIDRs.find((prefix) => prefix.family === family);
-  return plan.state.cni && node.level >= POD_GATEWAY_LEVEL && isOnLoopback
+  const isOnVxlan = node.vxlan.forAll === "active" && !node.vxlan.isRefused;
+  return plan.state.cni && node.level >= POD_GATEWAY_LEVEL && (isOnLoopback || isOnVxlan)
     ? pods && addressAt(pods, 1)
     : undefined;
 }

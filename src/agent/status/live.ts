@@ -63,6 +63,7 @@ export class LiveReader {
         granularity,
         subnet: subnet.text,
         encapsulate,
+        ...(this.#options.vxlan && { vxlan: true }),
         compatibility,
         topologyLabel,
         interface: this.#options.interface,

@@ -339,6 +339,8 @@ export const DEFAULTS: AgentOptions = {
   resyncPeriod: 30,
   internalCIDRs: [],
   iptablesForwardRules: false,
+  vxlan: false,
+  cniBandwidth: false,
   probePaths: true,
   checkIns: true,
   failover: true,

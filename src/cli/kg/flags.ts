@@ -164,6 +164,11 @@ export const AGENT_FLAGS = {
     default: "/etc/cni/net.d/10-kilo.conflist",
     help: "Path of the CNI configuration",
   }),
+  cniBandwidth: booleanFlag({
+    name: "cni-bandwidth",
+    default: false,
+    help: "Add the bandwidth plugin to the CNI configuration, for the pod annotations kubernetes.io/ingress-bandwidth and egress-bandwidth",
+  }),
   stateFolder: stringFlag({
     name: "state-folder",
     value: "FOLDER",
@@ -197,6 +202,11 @@ export const AGENT_FLAGS = {
     name: "iptables-forward-rules",
     default: false,
     help: "Accept mesh traffic in iptables, for hosts whose FORWARD chain drops packets",
+  }),
+  vxlan: booleanFlag({
+    name: "vxlan",
+    default: false,
+    help: "Use VXLAN (UDP 4790) between the nodes of a location, which works in every cloud. --encapsulate applies to a neighbour until it has answered that way",
   }),
   probePaths: booleanFlag({
     name: "probe-paths",
@@ -266,8 +276,10 @@ export function meshOptions(values: FlagValues<typeof TOPOLOGY_FLAGS>): MeshOpti
   };
 }
 
-/** @throws UsageError for an invalid interface name */
+/** @throws UsageError for an invalid interface name, or flags that contradict each other */
 export function agentOptions(values: FlagValues<typeof AGENT_FLAGS>, systemHostname: string): AgentOptions {
+  if (values.vxlan && (!values.local || values.compatibility !== ""))
+    throw flagError(AGENT_FLAGS.vxlan, "it cannot be used with --local=false or --compatibility");
   return {
     mesh: meshOptions(values),
     hostname: values.hostname === "" ? systemHostname : values.hostname,
@@ -283,6 +295,7 @@ export function agentOptions(values: FlagValues<typeof AGENT_FLAGS>, systemHostn
     internalCIDRs: values.internalCIDRs,
     prioritisePrivateAddresses: values.prioritisePrivateAddresses,
     iptablesForwardRules: values.iptablesForwardRules,
+    vxlan: values.vxlan,
     probePaths: values.probePaths,
     checkIns: values.checkIns,
     failover: values.failover,
@@ -290,6 +303,7 @@ export function agentOptions(values: FlagValues<typeof AGENT_FLAGS>, systemHostn
     failoverTimeoutMs: values.failoverTimeout,
     failoverHoldMs: values.failoverHold,
     cniPath: values.cniPath,
+    cniBandwidth: values.cniBandwidth,
     stateFolder: values.stateFolder,
     logLevel: values.logLevel,
   };

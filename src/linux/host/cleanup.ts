@@ -85,7 +85,7 @@ function removeOwnRoutes(
 }
 
 function removeHostAddresses({ socket, links }: CleanupDependencies, failures: ApplyFailure[]): string[] {
-  const result = setHostAddresses(socket, [], LinksByRole.read(socket, links).get("private"));
+  const result = setHostAddresses(socket, [], LinksByRole.read(socket, links));
   failures.push(...result.failures);
   return result.removed;
 }

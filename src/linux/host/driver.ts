@@ -121,7 +121,7 @@ class Host implements HostDriver {
     const routes = await new Slices(systemClock).run(this.#readRoutes(links));
     const tunnel = links.owned("tunnel");
     const vxlan = links.get("vxlan");
-    const added = readHostAddresses(addresses, links.get("private"));
+    const added = readHostAddresses(addresses, links);
     return {
       ...(vxlan && { vxlan: { up: vxlan.up, mtu: vxlan.mtu } }),
       ...(added.length > 0 && { addresses: added }),
@@ -199,9 +199,7 @@ class Host implements HostDriver {
         setAddresses: (addresses) =>
           collect(
             "address",
-            () =>
-              setHostAddresses(socket, addresses, LinksByRole.read(socket, this.#links).get("private"))
-                .failures,
+            () => setHostAddresses(socket, addresses, LinksByRole.read(socket, this.#links)).failures,
           ),
         setRoutes: (routes, hasMesh) =>
           collect("route", () =>

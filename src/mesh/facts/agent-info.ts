@@ -54,6 +54,8 @@ export interface VxlanSupport {
   /** It has the link, and answers the probes of a trial through it. */
   readonly answersProbes: boolean;
   readonly isOnTrial: boolean;
+  /** Set by `--vxlan`. Two nodes use the link for all their traffic once both are `active`. */
+  readonly forAll?: "active" | "trial" | undefined;
 }
 
 /** A node's claim to lead its location. */
@@ -92,6 +94,7 @@ export function formatAgentInfo(info: OwnAgentInfo): string {
     vxlan.isRefused && "+no-vxlan",
     vxlan.answersProbes && "+vxlan-probes",
     vxlan.isOnTrial && "+vxlan-trial",
+    vxlan.forAll && `+vxlan-all-${vxlan.forAll}`,
     info.isBehindNat && "+nat",
     claim && `+gateway${claim.epoch}.${claim.locationTag}`,
     // This must stay last, where older agents look for it.
@@ -153,7 +156,9 @@ function textOf(node: NodeObject): string {
 }
 
 function parseVxlan(text: string): VxlanSupport {
+  const forAll = /\+vxlan-all-(active|trial)[+ ]/.exec(text)?.[1] as VxlanSupport["forAll"];
   return {
+    ...(forAll && { forAll }),
     isRefused: /\+no-vxlan[+ ]/.test(text),
     answersProbes: /\+vxlan-probes[+ ]/.test(text),
     isOnTrial: /\+vxlan-trial[+ ]/.test(text),

@@ -34,6 +34,7 @@ export class NextHops {
   readonly #own: NodeFacts | undefined;
   readonly #options: OverlayOptions;
   readonly #hasVxlan: boolean;
+  readonly #encapsulatesIPv6: boolean;
   readonly #prefersOtherIP: boolean;
 
   constructor(topology: Topology, options: OverlayOptions, host: NextHopHost = {}) {
@@ -44,11 +45,12 @@ export class NextHops {
     this.nodes = nearSegments(topology).flatMap(({ members }) => members);
     const pods = routesBothFamilies ? this.nodes.flatMap(({ podCIDRs }) => podCIDRs) : [];
     this.podFamilies = new Set(pods.map(({ family }) => family));
+    this.#encapsulatesIPv6 = needsVxlan(options, [...this.podFamilies, primaryIP(own)?.family]);
     this.wantsVxlan =
       routesBothFamilies &&
       this.nodes.length > 1 &&
       (own?.level ?? 0) >= DUAL_STACK_LEVEL &&
-      needsVxlan(options, [...this.podFamilies, primaryIP(own)?.family]);
+      (this.#encapsulatesIPv6 || own?.vxlan.forAll !== undefined);
     this.#hasVxlan = this.wantsVxlan && host.unavailable?.vxlan === undefined;
     this.#prefersOtherIP = isOnPrivateLink(own?.otherIP, host);
   }
@@ -58,11 +60,14 @@ export class NextHops {
     const own = this.#own;
     if (own === undefined) return undefined;
     const gateway = nextHop(node, family, this.#options);
-    if (gateway !== undefined && isEncapsulated(own, gateway, this.#options))
-      return { link: "tunnel", gateway };
     const carriesPods = this.podFamilies.has(family);
     const mayUseVxlan = (carriesPods || gateway !== undefined) && this.#agreesOnVxlan(node);
-    const encapsulated = mayUseVxlan ? this.overVxlan(node) : undefined;
+    const isForAll = mayUseVxlan && own.vxlan.forAll === "active" && node.vxlan.forAll === "active";
+    const preferred = isForAll ? this.overVxlan(node) : undefined;
+    if (preferred !== undefined) return preferred;
+    if (gateway !== undefined && isEncapsulated(own, gateway, this.#options))
+      return { link: "tunnel", gateway };
+    const encapsulated = mayUseVxlan && this.needsVxlanForIPv6(node) ? this.overVxlan(node) : undefined;
     if (encapsulated !== undefined) return encapsulated;
     const direct = carriesPods ? this.#directGateway(node, family, gateway) : gateway;
     return direct && { link: "private", gateway: direct };
@@ -83,10 +88,16 @@ export class NextHops {
     return isNeeded && this.#own !== undefined ? linkLocalOf(this.#own) : undefined;
   }
 
-  /** The way to a node that needs encapsulation, whether or not the two nodes use the VXLAN link yet. */
+  /** Whether `--encapsulate` asks for encapsulation towards the node that IPIP cannot give. */
+  needsVxlanForIPv6(node: NodeFacts): boolean {
+    const own = this.#own;
+    return this.#encapsulatesIPv6 && own !== undefined && needsEncapsulation(own, node, this.#options);
+  }
+
+  /** The way to a node over the VXLAN link, whether or not the two use it yet. */
   overVxlan(node: NodeFacts): NextHop | undefined {
     const own = this.#own;
-    if (!this.#hasVxlan || !own || !needsEncapsulation(own, node, this.#options)) return undefined;
+    if (!this.#hasVxlan || own === undefined) return undefined;
     for (const family of [4, 6] as const) {
       const [outerSource, gateway] = [internalIPOf(own, family), internalIPOf(node, family)];
       if (outerSource && gateway) return { link: "vxlan", gateway, outerSource };

@@ -26,8 +26,9 @@ interface Network {
   readonly pods?: "ipv4" | "dual" | "ipv6";
   /** Nodes whose agent is older. */
   readonly older?: readonly string[];
-  readonly kilo?: string;
+  readonly kilo?: string | undefined;
   readonly withoutVxlan?: string;
+  readonly version?: string;
 }
 
 const NAMES = ["a1", "a2", "b1", "b2"];
@@ -39,6 +40,7 @@ function cluster({
   older = [],
   kilo,
   withoutVxlan,
+  version: current = versionWithLevel("test"),
 }: Network = {}): NodeObject[] {
   return NAMES.map((name, i) => {
     const [site, host] = [Math.floor(i / 2) + 1, (i % 2) + 1];
@@ -48,7 +50,7 @@ function cluster({
     const podCIDRs = { ipv4: [pods4], dual: [pods4, pods6], ipv6: [pods6] }[pods];
     const addresses = { ipv4: [v4], dual: [v4, v6], global: [v4, v6], ipv6: [v6] }[lan];
     const own = lan === "ipv6" ? `[${v6}]` : v4;
-    const version = older.includes(name) ? "0.1.0" : versionWithLevel("test");
+    const version = older.includes(name) ? "0.1.0" : current;
     const object = node({
       name,
       location: name.charAt(0),
@@ -286,6 +288,19 @@ describe("what cannot work is reported", () => {
     const a2 = plan("a2", { nodes: cluster(), options: { ...ALWAYS, compatibility: "flannel", cni: false } });
     assert.deepEqual(problems(a2), ["Host a2: pod-cidr-unrouted"]);
     assert.equal(a2.state.vxlan, undefined);
+  });
+
+  it("reports why --vxlan has no effect: a missing module, or a Node of Kilo", () => {
+    const version = `${versionWithLevel("test")}+vxlan-probes+vxlan-all-active`;
+    const nodes = (kilo?: string) => cluster({ lan: "ipv4", pods: "ipv4", kilo, version });
+    assert.deepEqual(problems(plan("a2", { nodes: nodes() })), []);
+    const refused = plan("a2", { nodes: nodes(), own: { unavailable: { vxlan: "no module" } } });
+    assert.deepEqual(problems(refused), ["Host a2: vxlan-unavailable"]);
+    const [problem] = plan("a2", { nodes: nodes("b2") }).problems;
+    assert.deepEqual(
+      [problem?.reason, /Node b2 has a Kilo agent/.test(problem?.message ?? "")],
+      ["vxlan-unavailable", true],
+    );
   });
 
   it("falls back to direct routes without the VXLAN link", () => {

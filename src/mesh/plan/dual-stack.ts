@@ -3,14 +3,17 @@
  * next hop, source addresses and IPv6 forwarding. None of them is essential to the other family, so one that
  * the kernel refuses is reported as a problem and the plan does without it.
  */
+
 import {
   type Address,
+  addressAt,
   containsPrefix,
   FAMILIES,
   type Family,
   type Prefix,
   parsePrefix,
 } from "../../ip/index.ts";
+import { meshMode } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { HostAddress, HostState, Route, VxlanLink } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
@@ -21,7 +24,7 @@ import { DUAL_STACK_LEVEL, type NextHops, needsEncapsulation, primaryIP } from "
 import { hostProblem, nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import { hasTunnels, ownGateway, type Topology } from "../topology/topology.ts";
 import { peerRouteProblems } from "./peer-routes.ts";
-import { fallbackSources, type SourceContext } from "./sources.ts";
+import { fallbackSources, type SourceContext, sourceOn } from "./sources.ts";
 
 /** The IP, UDP (8) and VXLAN (8) headers, by outer family. VXLAN-GPE has no Ethernet header. */
 const VXLAN_OVERHEAD = { 4: 36, 6: 56 } as const;
@@ -55,8 +58,7 @@ export function planDualStack(context: DualStackInput, meshRoutes: readonly Rout
   const { unavailable = {} } = input.own;
   const sources = { 4: fallbackSources(context, 4), 6: fallbackSources(context, 6) };
   const sourced = routes.map((route): Route => {
-    const { mesh, location } = sources[route.destination.family];
-    const source = route.link === "mesh" ? mesh : location;
+    const source = sourceOn(route.link, sources[route.destination.family]);
     return route.source !== undefined || source === undefined ? route : { ...route, source };
   });
   // Neighbours probe the gateway. For IPv4 on an IPv4 network, they have the IPIP link's address instead.
@@ -73,6 +75,7 @@ export function planDualStack(context: DualStackInput, meshRoutes: readonly Rout
   const addresses: HostAddress[] = [
     ...(linkLocal ? [{ link: "private", address: linkLocal } as const] : []),
     ...gateways.map((address) => ({ link: "loopback", address }) as const),
+    ...vxlanAddresses(context),
   ];
   // An address is refused where IPv6 is disabled, and so are the routes.
   const isRefused = ({ destination: { family }, link, source }: Route) =>
@@ -99,6 +102,17 @@ export function planDualStack(context: DualStackInput, meshRoutes: readonly Rout
       ...peersWithoutRoute(topology, sourced.filter(isRefused)),
     ],
   };
+}
+
+/**
+ * With `--vxlan`, the link gets the pods' IPv4 gateway, for probes. It also needs some address while the two ends
+ * of a path change their routes, because without one Linux applies even the loose rp_filter strictly.
+ */
+function vxlanAddresses({ topology: { ownNode }, nextHops }: DualStackInput): HostAddress[] {
+  const { forAll, answersProbes } = ownNode?.vxlan ?? {};
+  const pods = ownNode?.podCIDRs.find(({ family }) => family === 4);
+  const address = nextHops.wantsVxlan && forAll && answersProbes && pods && addressAt(pods, 1);
+  return address ? [{ link: "vxlan", address }] : [];
 }
 
 /**
@@ -157,7 +171,10 @@ function unroutedNodes({ segments, mode }: Topology): Problem[] {
 function hostProblems(context: DualStackInput, routes: readonly Route[]): Problem[] {
   const { hostname, own } = context.input;
   const problem = (reason: ProblemReason) => (message: string) => hostProblem(hostname, reason, message);
-  const unavailable = Object.values(own.unavailable ?? {});
+  const { vxlan: refusal, ...others } = own.unavailable ?? {};
+  const isForAll = context.topology.ownNode?.vxlan.forAll !== undefined;
+  const unavailable = Object.values(isForAll ? others : (own.unavailable ?? {}));
+  const withoutVxlan = isForAll ? [refusal ?? [], vxlanBesideKilo(context)].flat() : [];
   if (
     own.mtu < MIN_IPV6_MTU &&
     routes.some(({ link, destination }) => link === "mesh" && destination.family === 6)
@@ -165,6 +182,7 @@ function hostProblems(context: DualStackInput, routes: readonly Route[]): Proble
     unavailable.push(`the mesh carries no IPv6, because its MTU is below ${MIN_IPV6_MTU}; raise --mtu`);
   return [
     ...unavailable.map(problem("ipv6-unavailable")),
+    ...withoutVxlan.map(problem("vxlan-unavailable")),
     ...[...besideKilo(context), ...besideCni(context), ...withoutCommonFamily(context)].map(
       problem("pod-cidr-unrouted"),
     ),
@@ -189,6 +207,14 @@ function withoutSource({ hostname, subnet, segments }: Topology, routes: readonl
   const family = subnet.family === 4 ? "IPv6" : "IPv4";
   const message = `cannot reach ${family} internal IPs such as that of Node ${other.name}, because this host has no ${family} address that the mesh routes`;
   return [hostProblem(hostname, "source-address-missing", message)];
+}
+
+function vxlanBesideKilo({ input, topology, nextHops }: DualStackInput): string[] {
+  if (rulesFor(topology.mode).routesBothFamilies || nextHops.nodes.length < 2) return [];
+  const [name] = input.nodes
+    .flatMap((node) => (meshMode([node]) === "kilo" ? node.metadata.name : []))
+    .sort();
+  return [`VXLAN is not used, because Node ${name} has a Kilo agent or its annotations`];
 }
 
 function besideKilo({ input, topology: { ownNode, mode }, nextHops }: DualStackInput): string[] {

@@ -152,20 +152,18 @@ class FirewallPlanner {
   }
 
   /**
-   * Whether the addresses of pods and Peers can be sent to a neighbour. A network that needs IPIP accepts only node
-   * addresses. A stale neighbour may have lost its routes, and would answer by its default route, unencrypted.
+   * Whether the addresses of pods and Peers can be sent to a neighbour. A network that needs encapsulation accepts
+   * only node addresses. A stale neighbour may have lost its routes, and would answer by its default route, unencrypted.
    */
   #acceptsPodSource(neighbour: Address): boolean {
     const { options, routes, vicinity } = this.#input;
-    const needsIpip =
-      vicinity.own !== undefined &&
-      options.local &&
-      usesIpip(options) &&
-      isEncapsulated(vicinity.own, neighbour, options);
+    const { own } = vicinity;
+    const needsIpip = own && options.local && usesIpip(options) && isEncapsulated(own, neighbour, options);
+    const isFiltered = needsIpip || own?.vxlan.forAll === "active";
     const host = hostPrefix(neighbour).text;
     const isPolicyRoute = ({ table, destination }: Route) =>
       table === POLICY_TABLE && destination.text === host;
-    return !this.#stale.has(host) && (!needsIpip || routes.some(isPolicyRoute));
+    return !this.#stale.has(host) && (!isFiltered || routes.some(isPolicyRoute));
   }
 
   /**

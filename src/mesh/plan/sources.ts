@@ -77,6 +77,8 @@ interface FallbackSources {
   /** For routes over the mesh link, and for the others. Undefined leaves the choice to the kernel. */
   readonly mesh?: Address | undefined;
   readonly location?: Address | undefined;
+  /** Replaces `location` on the VXLAN link. */
+  readonly vxlan?: Address | undefined;
   /** The pods' gateway. The pod bridge has it only once a pod has run, so the agent adds it to the loopback. */
   readonly gateway?: Address | undefined;
 }
@@ -94,11 +96,17 @@ export function fallbackSources(
   const pods = options.cni ? ownNode.podCIDRs.find((prefix) => prefix.family === family) : undefined;
   const gateway = pods && addressAt(pods, 1);
   const mesh = subnet.family === family ? undefined : gateway;
-  if (family === 4 && primaryIP(ownNode)?.family === 4) return { mesh, gateway };
   const internalIP = internalIPOf(ownNode, family);
   const isInternalIP = ({ text }: Address) => text === internalIP?.text;
   const isRouted = (assigned?.some(isInternalIP) ?? true) && !reachedDirectly.some(isInternalIP);
+  // On the private link, the kernel chooses the internal IP itself.
+  if (family === 4 && primaryIP(ownNode)?.family === 4)
+    return { mesh, vxlan: isRouted ? internalIP : undefined, gateway };
   return { mesh, location: (isRouted && internalIP) || gateway, gateway };
+}
+
+export function sourceOn(link: Route["link"], { mesh, location, vxlan }: FallbackSources) {
+  return link === "mesh" ? mesh : link === "vxlan" ? (vxlan ?? location) : location;
 }
 
 /** Completes a path in one step, as `candidateRouting`, `hostRouting` and `planDualStack` do in turn. */
@@ -107,6 +115,6 @@ export function withSources(context: SourceContext, path: Path, family: Family):
   const prefersInternalIP = ownNode !== undefined && (path.link === "mesh" || path.link === "tunnel");
   const preferred = prefersInternalIP ? internalIPOf(ownNode, family) : undefined;
   const usable = usableSources(context)({ ...path, source: preferred });
-  const fallback = fallbackSources(context, family)[path.link === "mesh" ? "mesh" : "location"];
+  const fallback = sourceOn(path.link, fallbackSources(context, family));
   return { ...usable, source: usable.source ?? fallback };
 }

@@ -1,16 +1,17 @@
 /**
- * Keeps a running mesh on its direct routes until the VXLAN link is known to work, because a firewall may block
+ * Keeps a running mesh on its old routes until the VXLAN link is known to work, because a firewall may block
  * its port.
  *
- * A node whose previous agent had no such link goes on trial. It announces that it receives no VXLAN, so its
- * neighbours and it keep routing to each other directly. Only the packets between their pod gateways, which the
- * agent uses for probes, take the link in both directions. The trial ends when all neighbours have answered.
+ * A node goes on trial when it would start to use the link: for IPv6, if its previous agent had no such link, and
+ * for all traffic, if that agent ran without `--vxlan`. It announces this, so its neighbours and it keep their old
+ * routes to each other. Only the packets between their pod gateways, which the agent uses for probes, take the link
+ * in both directions. The trial ends when all neighbours have answered.
  *
  * The trial is recorded in the Node's agent annotation. It therefore survives a reboot, both ends of a path agree
  * on it, and agents that know nothing of trials respect it too.
  */
 import { type Address, addressAt, type Family, hostPrefix } from "../../ip/index.ts";
-import { agentInfoOf, agentLevel } from "../facts/agent-info.ts";
+import { agentInfoOf, agentLevel, type VxlanSupport } from "../facts/agent-info.ts";
 import { locationOf } from "../facts/annotations.ts";
 import { hasKey } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
@@ -43,43 +44,62 @@ export interface VxlanTrialPlan {
   readonly rules: readonly Rule[];
 }
 
+/** Which uses of the link are on trial. */
+export interface VxlanTrials {
+  readonly forIPv6: boolean;
+  readonly forAll: boolean;
+}
+
 /**
- * Whether an agent that finds this Node at its start goes on trial. A new node has no old path to keep, unless
- * its location still uses one. An old Node beside newer ones proves nothing, because it may be a dead leftover.
+ * The trials of an agent that finds this Node at its start. A new node has no old path to keep, unless its location
+ * still uses one. An old Node beside newer ones proves nothing, because it may be a dead leftover.
  */
-export function startsVxlanTrial(
+export function startingVxlanTrials(
   own: NodeObject,
   nodes: Iterable<NodeObject>,
   topologyLabel: string,
-): boolean {
-  const usesOldPath = (node: NodeObject) =>
-    hasKey(node) && (agentLevel(node) < DUAL_STACK_LEVEL || agentInfoOf(node).vxlan.isOnTrial);
-  if (hasKey(own)) return usesOldPath(own);
+): VxlanTrials {
   const location = locationOf(own, topologyLabel);
-  const neighbours = [...nodes].filter(
-    (node) => hasKey(node) && locationOf(node, topologyLabel) === location,
-  );
+  const examples = hasKey(own)
+    ? [own]
+    : [...nodes].filter((node) => hasKey(node) && locationOf(node, topologyLabel) === location);
   // A node that has no use for VXLAN answers no probes, and says nothing about the outcome of a trial.
-  const tested = neighbours.filter((node) => agentInfoOf(node).vxlan.answersProbes);
-  return neighbours.length > 0 && (tested.length > 0 ? tested : neighbours).every(usesOldPath);
+  const tested = examples.filter((node) => agentInfoOf(node).vxlan.answersProbes);
+  const all = (usesOldPath: (node: NodeObject) => boolean) =>
+    examples.length > 0 && (tested.length > 0 ? tested : examples).every(usesOldPath);
+  return {
+    forIPv6: all((node) => agentLevel(node) < DUAL_STACK_LEVEL || agentInfoOf(node).vxlan.isOnTrial),
+    forAll: all((node) => agentInfoOf(node).vxlan.forAll !== "active"),
+  };
+}
+
+/** Whether the packets between the pod gateways of these two nodes may take another way than those of pods. */
+export function sharesVxlanTrial({ vxlan: a }: NodeFacts, { vxlan: b }: NodeFacts): boolean {
+  return a.isOnTrial || b.isOnTrial || sharesTrialForAll(a, b);
+}
+
+function sharesTrialForAll(a: VxlanSupport, b: VxlanSupport): boolean {
+  return a.forAll !== undefined && b.forAll !== undefined && (a.forAll === "trial" || b.forAll === "trial");
 }
 
 export function planVxlanTrial({ ownNode }: Topology, nextHops: NextHops, host: OwnHost): VxlanTrialPlan {
   if (!ownNode?.vxlan.answersProbes) return { routes: [], rules: [] };
-  const { isOnTrial } = ownNode.vxlan;
+  const own = ownNode.vxlan;
   const withUsableSources = usableSources({ assigned: host.addresses, reachedDirectly: [] });
   const [routes, rules, probes]: [Route[], Rule[], VxlanProbe[]] = [[], [], []];
   let awaitsUpgrade = false;
   for (const node of nextHops.nodes) {
-    const hop = node === ownNode ? undefined : nextHops.overVxlan(node);
+    const [forIPv6, forAll] = [nextHops.needsVxlanForIPv6(node), sharesTrialForAll(own, node.vxlan)];
+    const hop = node !== ownNode && (forIPv6 || forAll) ? nextHops.overVxlan(node) : undefined;
     const probe = hop && probeTo(ownNode, node);
     if (hop === undefined || probe === undefined) continue;
-    awaitsUpgrade ||= receivesVxlan(node) && !node.vxlan.answersProbes;
-    const isProbed = isOnTrial && node.vxlan.answersProbes;
+    awaitsUpgrade ||= forIPv6 && receivesVxlan(node) && !node.vxlan.answersProbes;
+    const isTested = (forIPv6 && own.isOnTrial) || (forAll && own.forAll === "trial");
+    const isProbed = isTested && node.vxlan.answersProbes;
     if (isProbed) probes.push(probe);
     // The route to an old agent must be there before its successor's first probe. An answer that took the direct
     // route would hide a port that is closed in one direction.
-    if (!isProbed && !node.vxlan.isOnTrial && node.level >= DUAL_STACK_LEVEL) continue;
+    if (!isProbed && !forAll && !node.vxlan.isOnTrial && node.level >= DUAL_STACK_LEVEL) continue;
     const [from, to] = [hostPrefix(probe.source), hostPrefix(probe.target)];
     routes.push({
       kind: "unicast",
@@ -90,7 +110,12 @@ export function planVxlanTrial({ ownNode }: Topology, nextHops: NextHops, host: 
     });
     rules.push({ priority: RULE_PRIORITY, from, to, table: POLICY_TABLE });
   }
-  return { routes, rules, trial: isOnTrial ? { probes, awaitsUpgrade } : undefined };
+  const isOnTrial = own.isOnTrial || own.forAll === "trial";
+  return {
+    routes,
+    rules,
+    trial: isOnTrial ? { probes, awaitsUpgrade: own.isOnTrial && awaitsUpgrade } : undefined,
+  };
 }
 
 function probeTo(own: NodeFacts, node: NodeFacts): VxlanProbe | undefined {

@@ -151,5 +151,8 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "underlay-mtu-too-small": warning(
     "Raise the MTU of the link or route in the message. If you cannot, and pods use IPv6, allow IP fragments between the nodes.",
   ),
+  "vxlan-unavailable": warning(
+    "Load the kernel module `vxlan`, or migrate or delete the Node that the message names.",
+  ),
   "vxlan-unanswered": warning("Allow UDP port 4790 between the nodes of the location, in both directions."),
 };

@@ -54,14 +54,16 @@ export function failedHops(paths: Paths) {
 
 export function locationFindings(agents: Agents, paths: Paths, isUnexplained: IsUnexplained) {
   const { podsBlocked, ipipBlocked, unreachable, inconclusive } = failedHops(paths);
-  const withoutIpip = (node: string) =>
-    liveStatus(agents.get(node)?.status)?.settings.encapsulate === "never";
+  const withoutIpip = (node: string) => {
+    const { encapsulate, vxlan } = liveStatus(agents.get(node)?.status)?.settings ?? {};
+    return encapsulate === "never" && !vxlan;
+  };
   const ipip = attributeToEnds(ipipBlocked.filter(isUnexplained)).map(
     ({ node, others }): Finding => ({
       code: "ipip-blocked",
       severity: "error",
       objects: nodeObjects(node),
-      cause: `IPIP packets between ${node} and ${listOf(others)} are lost, although plain pings pass`,
+      cause: `encapsulated packets between ${node} and ${listOf(others)} are lost, although plain pings pass`,
       fix: [node, ...others].some(withoutIpip)
         ? "Start all agents of the location with the same `--encapsulate`."
         : HOP_FIXES["ipip-blocked"],
@@ -138,7 +140,7 @@ export function forwardingFindings(agents: Agents, paths: Paths, isUnexplained: 
       severity: "error",
       objects: nodeObjects(via),
       cause: `packets from ${listOf(followers)} to ${listOf(group.map(({ node }) => node))} are lost when ${via} has to forward them, although both hops work`,
-      fix: `Accept forwarded packets in the firewall of ${via}. If the network drops packets with other addresses than the nodes' own, as cloud networks do, turn that check off or set \`mesh.encapsulate=always\`.`,
+      fix: `Accept forwarded packets in the firewall of ${via}. If the network drops packets with other addresses than the nodes' own, as cloud networks do, turn that check off or set \`mesh.vxlan=true\`.`,
       details: { nodes: uniqueSorted(followers) },
     };
   });

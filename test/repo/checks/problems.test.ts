@@ -29,6 +29,7 @@ const WITHOUT_EVENT = [
   "cni-unsupported",
   "underlay-mtu-too-small",
   "vxlan-unanswered",
+  "vxlan-unavailable",
   "standby-address-missing",
 ];
 

@@ -11,6 +11,7 @@ const DROP = GATEWAY_FAULTS["firewall that drops forwarding"];
 
 for (const [name, options] of Object.entries({
   "without routes to internal IPs": { flags: ["--route-internal-ip=false"] },
+  "with --vxlan": { flags: ["--vxlan"] },
   "with only IPv6, and the default subnet": { scenario: IPV6_ONLY },
   "with only IPv6, and VXLAN": {
     scenario: { ...IPV6_ONLY, kg: ["--encapsulate=always", "--subnet=fd04::/64"] },

@@ -23,6 +23,7 @@ const NETWORKS = {
     flags: ["--route-internal-ip=false"],
   },
   "dual-stack pods with IPv6 next hops": { scenario: scenario(6, ["IPv4", "IPv6"]) },
+  "dual-stack pods, with --vxlan": { scenario: scenario(4, ["IPv4", "IPv6"]), flags: ["--vxlan"] },
   "IPv6 only, in VXLAN": {
     scenario: { ...scenario(6, ["IPv6"]), kg: ["--encapsulate=always", "--subnet=fd00:4::/64"] },
   },
