@@ -30,7 +30,8 @@ gossip:
   # `udp` uses UDP and TCP. `tcp` is for load balancers that cannot carry both.
   # Before you change it without server-side apply, as with Helm 3, delete the Service.
   transport: udp
-  # IP address at which other clusters reach this one. Empty means the address of the Service.
+  # IP address or DNS name at which other clusters reach this one. A name is resolved again every 30 s.
+  # Empty means the address of the Service.
   advertiseAddress: ""
   # Port at which other clusters reach this one. 0 means the port of the Service.
   advertisePort: 0

@@ -132,7 +132,8 @@ export const FLAGS = {
   }),
   advertiseAddress: addressFlag(
     "gossip-advertise-addr",
-    "Address at which other clusters reach this one (default --gossip-bind-addr, or that of the Service meshmesh)",
+    "IP address or DNS name at which other clusters reach this one (default --gossip-bind-addr, or that of the Service meshmesh)",
+    { allowsName: true },
   ),
   advertisePort: integerFlag({
     ...PORT,
@@ -255,11 +256,13 @@ function textFlag(spec: Spec & { default?: string }, pattern: RegExp, expected: 
   };
 }
 
-function addressFlag(name: string, help: string): Flag<string> {
+function addressFlag(name: string, help: string, { allowsName = false } = {}): Flag<string> {
   return {
-    ...stringFlag({ name, help, value: "IP", default: "" }),
+    ...stringFlag({ name, help, value: allowsName ? "NAME|IP" : "IP", default: "" }),
     parse(text) {
-      if (text !== "" && !isAddress(text)) throw flagError({ name }, `expected an IP address (${text})`);
+      if (allowsName && DNS_NAME.test(text)) return text;
+      if (text !== "" && !isAddress(text))
+        throw flagError({ name }, `expected an IP address${allowsName ? " or a DNS name" : ""} (${text})`);
       return parseAddress(text)?.text ?? "";
     },
   };

@@ -11,4 +11,4 @@ export {
   describeCluster,
   planCilium,
 } from "./plan/index.ts";
-export { type CiliumWatch, readCilium, watchCilium, watchServiceAddress } from "./read.ts";
+export { type CiliumWatch, readCilium, watchAddress, watchCilium } from "./read.ts";

@@ -108,20 +108,23 @@ export function watchCilium(
 }
 
 export interface ResolvedAddress {
-  /** The Service's DNS name if it has one, and otherwise `ip`. */
+  /** The DNS name if there is one, and otherwise `ip`. */
   readonly host: string;
   readonly ip: string;
   readonly port: number;
 }
 
-/** Follows the address of a Service. While the Service has none, the last one stays. */
-export function watchServiceAddress(input: WatchOptions & { readonly name: string }) {
+/**
+ * Follows the address of a Service, or of a DNS name. While there is none, the last one stays.
+ * @param target the name of the Service, or a DNS name and the port
+ */
+export function watchAddress(
+  input: WatchOptions,
+  target: string | { readonly name: string; readonly port: number },
+) {
   let last: ResolvedAddress | undefined;
   const watch = watchValue(input, (reader) => {
-    const service = reader.object("Service", input.name, serviceOf);
-    // Gossip uses a single IP, so its node must be ready.
-    const nodes = plan.usesNodePort(service) ? reader.nodes()?.filter(({ ready }) => ready) : undefined;
-    const address = plan.serviceAddress(service, nodes);
+    const address = typeof target === "string" ? readServiceAddress(reader, target) : { ...target, ips: [] };
     const ips = (address?.name === undefined ? address?.ips : reader.resolve(address.name)) ?? [];
     // Other members treat a new IP as a move, so stay with the current one for as long as it is offered.
     const ip = ips.find((candidate) => candidate === last?.ip) ?? ips[0];
@@ -129,4 +132,11 @@ export function watchServiceAddress(input: WatchOptions & { readonly name: strin
     return last;
   });
   return { address: watch.value, problems: watch.problems, stop: watch.stop };
+}
+
+function readServiceAddress(reader: Reader, name: string) {
+  const service = reader.object("Service", name, serviceOf);
+  // Gossip uses a single IP, so its node must be ready.
+  const nodes = plan.usesNodePort(service) ? reader.nodes()?.filter(({ ready }) => ready) : undefined;
+  return plan.serviceAddress(service, nodes);
 }

@@ -1,8 +1,9 @@
 /** This cluster as a member of the mesh: its registry, its gossip, and their stored state. */
 import { randomBytes } from "node:crypto";
+import { isIP } from "node:net";
 import { keyId } from "../../gossip/wire/index.ts";
 import { errorMessage } from "../../runtime/index.ts";
-import { watchServiceAddress } from "../cilium/index.ts";
+import { watchAddress } from "../cilium/index.ts";
 import { type Gossip, type GossipAddress, startGossip } from "../gossip/index.ts";
 import { type ClusterFacts, NAME, type Problem, type PublicKey, type TrustClaims } from "../model/index.ts";
 import { createRegistry, type Identity, type Registry } from "../records/index.ts";
@@ -28,7 +29,7 @@ export class Member {
   absences: Absences;
   readonly #dependencies: Dependencies;
   readonly #options: MemberOptions;
-  readonly #service: ReturnType<typeof watchServiceAddress> | undefined;
+  readonly #watch: ReturnType<typeof watchAddress> | undefined;
   readonly #seen = new Set<PublicKey>();
   readonly #createdAt: number;
   #gossipStartedAt: number | undefined;
@@ -52,8 +53,11 @@ export class Member {
       allowList: inputs.allowList,
       hasSeeds: settings.gossip.seeds.length > 0,
     });
-    if (settings.gossip.advertiseAddress === undefined)
-      this.#service = watchServiceAddress({ ...dependencies, name: NAME, onChange });
+    const { advertiseAddress: name } = settings.gossip;
+    if (name === undefined || !isIP(name)) {
+      const target = name === undefined ? NAME : { name, port: dependencies.transport.port };
+      this.#watch = watchAddress({ ...dependencies, onChange }, target);
+    }
   }
 
   /** Applies the allow-list and the evictions, and starts or moves the gossip. */
@@ -71,7 +75,7 @@ export class Member {
       const isLate = clock.elapsed() - this.#createdAt >= ADDRESS_GRACE_MS;
       return [
         ...problems,
-        ...(this.#service?.problems() ?? []),
+        ...(this.#watch?.problems() ?? []),
         ...(isLate ? [noAddress(this.#dependencies)] : []),
       ];
     }
@@ -148,7 +152,7 @@ export class Member {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#service?.stop(), this.gossip?.stop()]);
+    await Promise.all([this.#watch?.stop(), this.gossip?.stop()]);
   }
 
   #evict(key: PublicKey): Problem[] {
@@ -164,7 +168,8 @@ export class Member {
   #address(): (GossipAddress & { readonly host: string }) | undefined {
     const { settings, transport } = this.#dependencies;
     const { advertiseAddress: ip, advertisePort } = settings.gossip;
-    const address = ip === undefined ? this.#service?.address() : { host: ip, ip, port: transport.port };
+    const address =
+      this.#watch || ip === undefined ? this.#watch?.address() : { host: ip, ip, port: transport.port };
     return address && { ...address, port: advertisePort ?? address.port };
   }
 
@@ -194,9 +199,16 @@ function hostPort({ host, port }: { readonly host: string; readonly port: number
 
 function noAddress({ namespace, settings }: Dependencies): Problem {
   const wait = "wait for the load balancer, or set --gossip-advertise-addr.";
+  const problem = { code: "no-gossip-address", severity: "error" } as const;
+  const { advertiseAddress: name } = settings.gossip;
+  if (name !== undefined)
+    return {
+      ...problem,
+      message: `the advertised name ${name} does not resolve`,
+      fix: "Create its DNS record, or correct --gossip-advertise-addr.",
+    };
   return {
-    code: "no-gossip-address",
-    severity: "error",
+    ...problem,
     message: `the Service ${namespace}/${NAME} has no address that other clusters could use`,
     fix:
       settings.gossip.transport === "udp"

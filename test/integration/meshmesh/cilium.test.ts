@@ -15,8 +15,8 @@ import {
   applyCilium,
   describeCluster,
   readCilium,
+  watchAddress,
   watchCilium,
-  watchServiceAddress,
 } from "../../../src/meshmesh/cilium/index.ts";
 import { RESOURCES } from "../../../src/meshmesh/cilium/objects.ts";
 import type { PlanPeer } from "../../../src/meshmesh/cilium/plan/peer.ts";
@@ -323,18 +323,29 @@ describe("Cilium's objects on kube-apiserver", () => {
     assert.match(cilium.problems()[0]?.message ?? "", /nodes/);
   });
 
+  it("follows an advertised name, and keeps its address while that is offered or DNS fails", async (t) => {
+    const clock = createFakeClock();
+    let answer = ["192.0.2.7"];
+    const lookUp = async () => (answer.length > 0 ? answer : Promise.reject(new Error("SERVFAIL")));
+    const options = { client, namespace: "default", clock, log, lookUp, onChange() {} };
+    const name = watchAddress(options, { name: "gossip.example.com", port: 7946 });
+    t.after(() => name.stop());
+    await until("the first address", name.address);
+    const seen = [];
+    for (answer of [["192.0.2.1", "192.0.2.7"], [], ["192.0.2.8"]]) {
+      await clock.advance(30_000);
+      seen.push(name.address()?.ip);
+    }
+    assert.deepEqual(seen, ["192.0.2.7", "192.0.2.7", "192.0.2.8"]);
+    assert.deepEqual(name.address(), { host: "gossip.example.com", ip: "192.0.2.8", port: 7946 });
+  });
+
   it("keeps a Service's address for as long as it is offered or has no successor", async (t) => {
     const cluster = await install();
     const seen: (string | undefined)[] = [];
-    const service = watchServiceAddress({
-      client,
-      namespace: cluster.namespace,
-      name: APISERVER,
-      clock: systemClock,
-      log,
-      lookUp: async () => ["192.0.2.9"],
-      onChange: () => seen.push(service.address()?.host),
-    });
+    const options = { client, namespace: cluster.namespace, clock: systemClock, log };
+    const onChange = () => seen.push(service.address()?.host);
+    const service = watchAddress({ ...options, lookUp: async () => ["192.0.2.9"], onChange }, APISERVER);
     t.after(() => service.stop());
     await cluster.setIngress({ ip: "192.0.2.2" });
     await until("the first address", service.address);
