@@ -13,8 +13,9 @@ import {
 import { GatewayAnnotation } from "./gateways.ts";
 import { choosePort, claimLink } from "./host.ts";
 import { registerPeer } from "./peers/register.ts";
+import { useClusterDns } from "./resolved.ts";
 import { RUNS_FOLDER, Run } from "./runs.ts";
-import { apiServerOf, existingPeer, peerRequest, type Session } from "./session.ts";
+import { apiServerOf, existingPeer, peerRequest, readExtras, type Session } from "./session.ts";
 import { Tunnel } from "./tunnel.ts";
 
 /** The same limit as in Kilo. */
@@ -74,6 +75,8 @@ async function start(
   const mesh = await unlessAborted(readMesh(client, session.selection), signal);
   const isNew = existingPeer(session, mesh) === undefined;
   const request = isNew ? await unlessAborted(peerRequest(session, client, mesh), signal) : undefined;
+  const { dns, dnsPrefixes } = await unlessAborted(readExtras(session, client, mesh), signal);
+  const configureLink = async () => dns && useClusterDns(link.name, dns);
 
   // `--clean-up=false` keeps a tunnel, but not the remains of a failed start.
   let isKept = false;
@@ -91,6 +94,7 @@ async function start(
     await link.remove();
     report("info", `removed ${link.name} and its routes`);
   });
+  await configureLink();
   const listenPort = await choosePort(link.name, options.port);
   if (request === undefined) report("info", `using the existing Peer ${name}`);
   else {
@@ -109,6 +113,8 @@ async function start(
     ...session,
     peer: name,
     extraPrefixes: options.allowedIPs,
+    dnsPrefixes,
+    configureLink,
     listenPort,
     mtu: options.mtu,
     resyncMs: options.resyncPeriod,

@@ -67,6 +67,12 @@ describe("planTunnel", () => {
     assert.deepEqual(["10.0.2.1", "10.244.2.5"].map(via), [undefined, K3]);
   });
 
+  it("routes what names need through a leader that is not behind NAT, unless a location has it", () => {
+    const nodes = twoLocations({ a1: { keepalive: 10 } });
+    const { via } = plan({ dnsPrefixes: ["10.96.0.0/12", "10.244.1.5/32"].map(prefix) }, { nodes });
+    assert.deepEqual(["10.96.0.10", "10.244.1.5"].map(via), [K3, K1]);
+  });
+
   it("routes everything except the API server, the endpoints and the local network", () => {
     const { via, peers } = plan({
       extraPrefixes: [prefix("0.0.0.0/0")],

@@ -15,6 +15,7 @@ import {
 import type { LocalNetwork } from "../linux/client/index.ts";
 import { awaitsDiscovery, compareBytes, type PeerPlan } from "../mesh/index.ts";
 import { formatEndpoint, type PeerConfig, type PublicKey } from "../wireguard/index.ts";
+import { withGatewayRoutes } from "./peers/client-config.ts";
 import { abbreviate } from "./report.ts";
 
 export interface TunnelRequest {
@@ -22,6 +23,8 @@ export interface TunnelRequest {
   readonly addresses: readonly InterfaceAddress[];
   /** Further networks of the cluster, such as the Service range. */
   readonly extraPrefixes: readonly Prefix[];
+  /** What the cluster's names need. Unlike `extraPrefixes`, these avoid a leader behind NAT. */
+  readonly dnsPrefixes?: readonly Prefix[] | undefined;
   readonly direct: readonly DirectAddress[];
   /** The networks that this machine is attached to. */
   readonly networks: readonly LocalNetwork[];
@@ -53,7 +56,11 @@ export interface TunnelPlan {
 }
 
 export function planTunnel(mesh: PeerPlan, request: TunnelRequest): TunnelPlan {
-  const peers = withExtraPrefixes(mesh, request.extraPrefixes);
+  const { extraPrefixes, dnsPrefixes = [] } = request;
+  const peers = withGatewayRoutes(
+    { ...mesh, peers: withExtraPrefixes(mesh, extraPrefixes) },
+    dnsPrefixes,
+  ).peers;
   const leaders = leadersOf(mesh);
   const leaderKeys = new Set(leaders.map(({ publicKey }) => publicKey));
   const findExclusions = exclusionFinder(request.networks, [...request.direct, ...endpointsOf(peers)]);

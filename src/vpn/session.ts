@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { projectPeer } from "../api/index.ts";
 import { type MeshSelection, type MeshSnapshot, readNetworks, usedAs } from "../inspection/index.ts";
-import { interfaceAddress, networkOf, type Prefix, parsePrefix } from "../ip/index.ts";
+import { hostPrefix, interfaceAddress, networkOf, type Prefix, parsePrefix } from "../ip/index.ts";
 import type { KubeClient, RawObject } from "../kube/index.ts";
 import { peerFacts } from "../mesh/index.ts";
 import { InputError } from "../runtime/index.ts";
@@ -11,6 +11,7 @@ import type { SecretKey } from "../wireguard/index.ts";
 import { ApiServerAddresses } from "./api-server.ts";
 import { DEFAULT_ADDRESS, type Identity, whyNotUsable } from "./identity.ts";
 import { poolsFor } from "./peers/addresses.ts";
+import { readClusterDns } from "./peers/cluster-dns.ts";
 import type { PeerRequest } from "./peers/register.ts";
 import type { TunnelRequest } from "./plan.ts";
 import type { Report } from "./report.ts";
@@ -51,6 +52,8 @@ export interface Session extends Identity {
   readonly platform: Platform;
   readonly privateKey: SecretKey;
   readonly options: ConnectOptions;
+  /** Set if the cluster's names should resolve. It has the values that need no discovery. */
+  readonly dns?: Parameters<typeof readClusterDns>[1] | undefined;
   readonly selection: MeshSelection;
   /** Whether the tunnel may have an IPv6 address. */
   readonly ipv6: boolean;
@@ -86,6 +89,13 @@ export async function peerRequest(
     ...poolsFor({ addresses: requested ? [requested.address] : [], pools: [], ipv6 }, input),
     used: [...used, ...usedAs("a network of this machine", local)],
   };
+}
+
+/** The cluster's DNS if the session wants it, and the networks that its names lead to. */
+export async function readExtras({ dns: given }: Session, client: KubeClient, { input }: MeshSnapshot) {
+  if (given === undefined) return { dns: undefined, dnsPrefixes: [] };
+  const [dns, { services }] = await Promise.all([readClusterDns(client, given), readNetworks(client, input)]);
+  return { dns, dnsPrefixes: [...services, ...dns.servers.map(hostPrefix)] };
 }
 
 function localNetworks(): TunnelRequest["networks"] {

@@ -28,11 +28,14 @@ export interface TunnelOptions {
   /** Whether the link can have an IPv6 address. */
   readonly ipv6: boolean;
   readonly extraPrefixes: readonly Prefix[];
+  readonly dnsPrefixes: readonly Prefix[];
   /** 0 lets the device choose. */
   readonly listenPort: number;
   readonly mtu: number;
   readonly resyncMs: number;
   readonly link: ClientLink;
+  /** Restores the settings that a new link lacks. */
+  readonly configureLink: () => Promise<void>;
   readonly apiServer: ApiServerAddresses;
   /** Connections from these addresses are dead, which TCP would take long to notice. */
   readonly onAddressesLost: (addresses: readonly string[]) => void;
@@ -102,10 +105,13 @@ export class Tunnel {
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
-    const { link, clock, report, extraPrefixes, apiServer, requested, ipv6 } = this.#options;
+    const { link, clock, report, extraPrefixes, dnsPrefixes, apiServer, requested, ipv6 } = this.#options;
     if (this.#input === undefined) return;
     this.#queue.addAfter(this.#options.resyncMs, "link");
-    if (await link.ensure(signal)) report("warn", `${link.name} disappeared, and was created again`);
+    if (await link.ensure(signal)) {
+      report("warn", `${link.name} disappeared, and was created again`);
+      await this.#options.configureLink().catch((error) => report("error", errorMessage(error)));
+    }
     const host = await link.read();
     const problems = this.#planMesh(this.#input, host);
     if (this.#mesh === undefined) return this.#warn(problems);
@@ -113,7 +119,7 @@ export class Tunnel {
     const addresses = ownAddresses(this.#mesh.addresses, requested, ipv6);
     // A peer may have roamed away from its planned endpoint.
     const direct = [...apiServer.list(), ...endpointsOf(host.own.mesh?.device.peers ?? [])];
-    const plan = planTunnel(this.#mesh, { ...host, addresses, extraPrefixes, direct });
+    const plan = planTunnel(this.#mesh, { ...host, addresses, extraPrefixes, dnsPrefixes, direct });
     if (plan.leaders.length === 0) problems.push("no node is ready; waiting for one. Run: kgctl doctor");
     this.#warn([...problems, ...plan.omissions]);
 

@@ -119,14 +119,7 @@ function tunnelsOf({ topology, peers }: PeerPlan): Tunnel[] {
 function chooseGateway(tunnels: readonly Tunnel[], { topology }: PeerPlan, via: string | undefined): Tunnel {
   const reachable = tunnels.filter(({ peer }) => peer.endpoint !== undefined);
   if (via === undefined) {
-    const behindNat = topology.segments.filter(
-      ({ leader, candidates: [first] }) =>
-        leader.persistentKeepalive > 0 ||
-        (leader.reportsNat && (first?.source === "discovered" || first?.source === "internal-ip")),
-    );
-    const firstExcept = (segments: typeof behindNat) =>
-      reachable.find(({ segment }) => !segments.some(({ name }) => name === segment));
-    const gateway = firstExcept(behindNat) ?? firstExcept(behindNat.filter(awaitsDiscovery)) ?? reachable[0];
+    const gateway = defaultGateway(tunnels, topology);
     if (gateway !== undefined) return gateway;
     throw new InputError(
       "cannot configure a client: no leader is ready and has an endpoint; run: kgctl doctor",
@@ -148,10 +141,34 @@ function chooseGateway(tunnels: readonly Tunnel[], { topology }: PeerPlan, via: 
   throw new InputError(`cannot route through ${via}: ${reason}`);
 }
 
+/** The first leader that a client can reach, if possible one that is not behind NAT. */
+function defaultGateway(tunnels: readonly Tunnel[], { segments }: PeerPlan["topology"]): Tunnel | undefined {
+  const reachable = tunnels.filter(({ peer }) => peer.endpoint !== undefined);
+  const behindNat = segments.filter(
+    ({ leader, candidates: [first] }) =>
+      leader.persistentKeepalive > 0 ||
+      (leader.reportsNat && (first?.source === "discovered" || first?.source === "internal-ip")),
+  );
+  const firstExcept = (others: typeof behindNat) =>
+    reachable.find(({ segment }) => !others.some(({ name }) => name === segment));
+  return firstExcept(behindNat) ?? firstExcept(behindNat.filter(awaitsDiscovery)) ?? reachable[0];
+}
+
+/** Routes more networks in the way that a file of `clientConfig` does. */
+export function withGatewayRoutes(plan: PeerPlan, routes: readonly Prefix[]): PeerPlan {
+  const tunnels = tunnelsOf(plan);
+  const gateway = defaultGateway(tunnels, plan.topology)?.peer.publicKey;
+  const added = gatewayRoutes(tunnels, { routes });
+  const peers = plan.peers.map((peer) =>
+    peer.publicKey === gateway ? { ...peer, allowedIPs: [...peer.allowedIPs, ...added] } : peer,
+  );
+  return { ...plan, peers };
+}
+
 /** A network that a location already announces stays with that location. */
 function gatewayRoutes(
   tunnels: readonly Tunnel[],
-  { routes = [], dns, allTraffic }: ClientOptions,
+  { routes = [], dns, allTraffic }: Omit<ClientOptions, "mtu">,
 ): Prefix[] {
   if (allTraffic) return DEFAULT_ROUTES;
   const announced = tunnels.flatMap(({ peer }) => peer.allowedIPs);

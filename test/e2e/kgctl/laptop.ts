@@ -26,11 +26,20 @@ export class Laptop {
   }
 
   /** Starts the command and waits until it reports a handshake. */
-  async connect(...args: string[]) {
+  connect(...args: string[]) {
+    return this.connectWith([], ...args);
+  }
+
+  /** @param prefix a command that runs kgctl */
+  async connectWith(prefix: readonly string[], ...args: string[]) {
     this.#runs += 1;
-    const daemon = await this.host.startDaemon(`connect-${this.#runs}`, [this.kgctl, "connect", ...args], {
-      KUBECONFIG: this.kubeconfig,
-    });
+    const daemon = await this.host.startDaemon(
+      `connect-${this.#runs}`,
+      [...prefix, this.kgctl, "connect", ...args],
+      {
+        KUBECONFIG: this.kubeconfig,
+      },
+    );
     const output = () => readFileSync(daemon.log, "utf8");
     const says = (pattern: RegExp) =>
       eventually(

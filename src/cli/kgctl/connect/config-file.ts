@@ -12,6 +12,7 @@ import {
   ownAddresses,
   peerRequest,
   planTunnel,
+  readExtras,
   type Session,
   type TunnelRequest,
 } from "../../../vpn/index.ts";
@@ -26,6 +27,7 @@ export async function writeConfigFile(session: Session, client: KubeClient): Pro
   const mesh = await readMesh(client, session.selection);
   const isNew = existingPeer(session, mesh) === undefined;
   const request = isNew ? await peerRequest(session, client, mesh) : undefined;
+  const extras = await readExtras(session, client, mesh);
   const apiServer = apiServerOf(client);
   await apiServer.refresh();
   // The apps and wg-quick name the tunnel after its file.
@@ -33,7 +35,7 @@ export async function writeConfigFile(session: Session, client: KubeClient): Pro
   await withInterrupt(`add Peer ${name}`, (signal) =>
     withNewFile(path, "--interface", async (write) => {
       const writeFor = (peers: PlanInput["peers"]) =>
-        write(render(session, { ...mesh.input, peers }, apiServer.list()));
+        write(render(session, { ...mesh.input, peers }, apiServer.list(), extras));
       if (request === undefined) return writeFor(mesh.input.peers);
       const { object } = await registerPeer(client, request, { signal });
       try {
@@ -56,7 +58,12 @@ export async function writeConfigFile(session: Session, client: KubeClient): Pro
 }
 
 /** The apps route all allowed IPs, so the file lists only those that may be routed. */
-function render(session: Session, input: PlanInput, direct: TunnelRequest["direct"]): string {
+function render(
+  session: Session,
+  input: PlanInput,
+  direct: TunnelRequest["direct"],
+  { dns, dnsPrefixes }: Awaited<ReturnType<typeof readExtras>>,
+): string {
   const { name, requested, privateKey, options, report } = session;
   const mesh = planPeer(input, name);
   if (!mesh?.ready) {
@@ -68,6 +75,7 @@ function render(session: Session, input: PlanInput, direct: TunnelRequest["direc
   const plan = planTunnel(mesh, {
     addresses,
     extraPrefixes: options.allowedIPs,
+    dnsPrefixes,
     direct,
     networks,
     foreignRoutes: [],
@@ -79,5 +87,5 @@ function render(session: Session, input: PlanInput, direct: TunnelRequest["direc
       publicKey === peer.publicKey ? destination : [],
     ),
   }));
-  return clientConfig({ ...mesh, addresses, peers }, { privateKey, mtu: options.mtu }).text;
+  return clientConfig({ ...mesh, addresses, peers }, { privateKey, mtu: options.mtu, dns }).text;
 }

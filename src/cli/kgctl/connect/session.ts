@@ -39,6 +39,7 @@ export async function createSession(
     else io.print(message);
   };
   const publicKey = publicKeyOf(privateKey);
+  const { dnsServer: server, clusterDomain: domain } = values;
   return {
     name,
     privateKey,
@@ -47,6 +48,7 @@ export async function createSession(
     requested: values.allowedIP,
     platform,
     options: values,
+    dns: values.dns || server || domain ? { server, domain } : undefined,
     selection: meshSelection(values),
     ipv6: asksForIPv6 || (values.ipv6 && values.mtu >= MIN_MTU.ipv6 && !platform.lacksIPv6?.()),
     report,

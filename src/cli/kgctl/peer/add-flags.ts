@@ -23,6 +23,27 @@ export const IPV6_FLAG = booleanFlag({
   help: "Use IPv6 too if the cluster's pods have it; --ipv6=false is for a machine that has IPv6 disabled",
 });
 
+export const DNS_FLAGS = {
+  dnsServer: parsedFlag(
+    {
+      name: "dns-server",
+      value: "IP",
+      help: "Address of the cluster's DNS, if it is not found; implies --dns",
+    },
+    parseAddress,
+    "an IP address",
+  ),
+  clusterDomain: parsedFlag(
+    {
+      name: "cluster-domain",
+      value: "DOMAIN",
+      help: "The cluster's DNS domain, if CoreDNS's ConfigMap does not have it; implies --dns",
+    },
+    (text) => (SUBDOMAIN.test(text) ? text : undefined),
+    "a DNS name, such as cluster.local",
+  ),
+} as const;
+
 export const ADD_FLAGS = {
   file: optionalFlag({
     name: "file",
@@ -56,24 +77,7 @@ export const ADD_FLAGS = {
     default: false,
     help: "Resolve names with the cluster's DNS; implies --services",
   }),
-  dnsServer: parsedFlag(
-    {
-      name: "dns-server",
-      value: "IP",
-      help: "Address of the cluster's DNS, if it is not found; implies --dns",
-    },
-    parseAddress,
-    "an IP address",
-  ),
-  clusterDomain: parsedFlag(
-    {
-      name: "cluster-domain",
-      value: "DOMAIN",
-      help: "The cluster's DNS domain, if CoreDNS's ConfigMap does not have it; implies --dns",
-    },
-    (text) => (SUBDOMAIN.test(text) ? text : undefined),
-    "a DNS name, such as cluster.local",
-  ),
+  ...DNS_FLAGS,
   allTraffic: booleanFlag({
     name: "all-traffic",
     default: false,

@@ -140,6 +140,16 @@ function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefi
   return [
     ...warnings.map((problem) => `warning: ${problemText(problem)}`),
     ...(allTraffic && !values.ipv6 ? ["warning: with --ipv6=false, IPv6 traffic bypasses the tunnel"] : []),
+    ...(allTraffic && !values.dns
+      ? [
+          "warning: some WireGuard apps block the local resolver with --all-traffic; if names do not resolve, use --dns",
+        ]
+      : []),
+    ...(plan.topology.segments.some(({ gateways }) => gateways.length > 1)
+      ? [
+          "warning: this file cannot follow a failover, so a location is unreachable while its elected node is down; `kgctl connect` follows",
+        ]
+      : []),
     `Added Peer ${name} with address ${addresses}.`,
     ...(gateway === undefined
       ? []
