@@ -1,4 +1,5 @@
 import {
+  CLUSTER_MESHES,
   CLUSTERSET_DOMAIN,
   DEFAULT_ENDPOINT_RETENTION_SECONDS,
   type DiscoveredNetwork,
@@ -9,9 +10,11 @@ import {
   MIN_COREDNS,
   manifestOf,
   planJoin,
+  readMeshReports,
 } from "../../clustermesh/index.ts";
+import { controllerInstallation } from "../../installation/index.ts";
 import type { Prefix } from "../../ip/index.ts";
-import { systemClock } from "../../runtime/index.ts";
+import { sleep, systemClock } from "../../runtime/index.ts";
 import { shellQuote } from "../../text/index.ts";
 import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
@@ -27,6 +30,9 @@ import {
   stringFlag,
 } from "../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../framework/flags.ts";
+import type { Io } from "../framework/io.ts";
+import { isReady, meshStatusText } from "../output/clustermesh-status.ts";
+import { withProgress } from "../output/terminal.ts";
 import { section } from "../output/text.ts";
 import { yamlLines } from "../output/yaml.ts";
 import { type ContextMember, withContexts } from "./clients.ts";
@@ -77,7 +83,22 @@ const FLAGS = {
   timeout: durationFlag({
     name: "patience",
     default: "30s",
-    help: "With --services=false: how long to wait for the controller to remove imported Services before kgctl removes them",
+    help: "How long to wait for the mesh to become ready. With --services=false, also for the controller to remove imported Services before kgctl removes them",
+  }),
+  installsController: booleanFlag({
+    name: "install-controller",
+    default: false,
+    help: "Install the controller on the hub with Helm, from the image of the hub's agents, or update it to that image",
+  }),
+  editsDns: booleanFlag({
+    name: "edit-coredns",
+    default: false,
+    help: "With --services: change each cluster's CoreDNS, instead of only showing the change",
+  }),
+  waits: booleanFlag({
+    name: "wait",
+    default: true,
+    help: "Wait until the mesh is ready, and fail if it does not become so",
   }),
   manifests: optionalFlag({
     name: "manifests",
@@ -137,7 +158,7 @@ type Values = FlagValues<typeof FLAGS>;
 export const join = defineAction({
   usage: "--context HUB --context OTHER... [FLAGS]",
   description:
-    "Discovers each cluster's networks and shows where they were found; use flags for those that cannot be discovered. In each cluster except the hub, creates a service account, its role, and admission policies that restrict what the hub may write. The account's token lasts 7 days, or as long as the API server allows, and the controller renews it. If it has expired, run the same command again. Existing members keep their settings unless a flag overrides them. With --services, and in a mesh that already shares Services, it also installs the ServiceExport and ServiceImport CRDs, lets the hub write imported Services, and shows the change that CoreDNS needs.",
+    "Discovers each cluster's networks and shows where they were found; use flags for those that cannot be discovered. In each cluster except the hub, creates a service account, its role, and admission policies that restrict what the hub may write. The account's token lasts 7 days, or as long as the API server allows, and the controller renews it. If it has expired, run the same command again. Existing members keep their settings unless a flag overrides them. With --services, and in a mesh that already shares Services, it also installs the ServiceExport and ServiceImport CRDs, lets the hub write imported Services, and shows the change that CoreDNS needs. Exits with 1 unless the mesh becomes ready.",
   flags: FLAGS,
   run(values, io) {
     const controller = parseAccount(values.controller);
@@ -147,7 +168,16 @@ export const join = defineAction({
         checkClusterNames(FLAGS[key], values[key].keys(), names);
       checkClusterNames(FLAGS.services, values.services.ranges.keys(), names);
       if (values.manifests !== undefined) checkClusterNames(FLAGS.manifests, [values.manifests], names);
+      const target = {
+        ...values,
+        namespace: controller.namespace,
+        release: controller.name,
+      };
       const plan = await planJoin({
+        controllerSteps: values.installsController
+          ? await controllerInstallation(hub, target, values.kiloNamespace)
+          : [],
+        editsDns: values.editsDns,
         hub: joiningCluster(hub, hub, values),
         others: others.map((member) => joiningCluster(member, hub, values)),
         name: values.name,
@@ -171,11 +201,40 @@ export const join = defineAction({
       io.print([...networksText(plan), ""]);
       for (const warning of plan.warnings) io.print([`WARNING: ${warning}`, ""]);
       const exitCode = await runSteps(plan.steps, values, io);
-      if (exitCode === EXIT.ok && plan.dns.size > 0) io.print(["", ...dnsText(plan, values.dryRun)]);
-      return exitCode;
+      if (exitCode !== EXIT.ok) return exitCode;
+      const dns = new Map([...plan.dns].filter(([, problems]) => !values.editsDns || problems?.length !== 0));
+      if (dns.size > 0) io.print(["", ...dnsText(dns, values.dryRun)]);
+      return values.dryRun || !values.waits ? EXIT.ok : reportReadiness(hub, values, io);
     });
   },
 });
+
+const READY_POLL_MS = 500;
+
+/** Returns the exit code. */
+async function reportReadiness(
+  hub: ContextMember,
+  { name, namespace, timeout }: Values,
+  io: Io,
+): Promise<number> {
+  const deadline = systemClock.elapsed() + timeout;
+  const becameReady = await withProgress(io, "Waiting for the mesh to become ready", async () => {
+    for (; ; await sleep(systemClock, READY_POLL_MS)) {
+      if (isReady(await hub.client.get(CLUSTER_MESHES, name, { namespace }))) return true;
+      if (systemClock.elapsed() > deadline) return false;
+    }
+  });
+  if (becameReady) {
+    io.print(["", `ClusterMesh ${namespace}/${name} is ready.`]);
+    return EXIT.ok;
+  }
+  const reports = (await readMeshReports(hub)).filter(
+    ({ mesh: { metadata } }) => metadata.name === name && metadata.namespace === namespace,
+  );
+  io.print(["", ...reports.flatMap((report) => meshStatusText(report, Math.floor(Date.now() / 1_000)))]);
+  io.printError("kgctl: all steps are done, but the mesh has not become ready");
+  return EXIT.failed;
+}
 
 function joiningCluster(member: ContextMember, hub: ContextMember, values: Values): JoiningMember {
   const { name } = member;
@@ -248,7 +307,7 @@ function manifestsText({ steps }: JoinPlan, cluster: string): string[] {
 }
 
 /** Shown after the steps, because CoreDNS needs their CRD and role before its Corefile changes. */
-function dnsText({ dns }: JoinPlan, isDryRun: boolean): string[] {
+function dnsText(dns: JoinPlan["dns"], isDryRun: boolean): string[] {
   const lines = [...dns].flatMap(([name, problems]) => {
     if (problems === undefined)
       return `${name}: found no CoreDNS in kube-system. ${CLUSTERSET_DOMAIN} needs CoreDNS ${MIN_COREDNS} or newer, permission to list and watch ServiceImports, and in its kubernetes plugin that zone and the option \`multicluster ${CLUSTERSET_DOMAIN}\`.`;

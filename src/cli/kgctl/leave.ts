@@ -1,4 +1,5 @@
 import { planLeave } from "../../clustermesh/index.ts";
+import { controllerRemoval } from "../../installation/index.ts";
 import { systemClock } from "../../runtime/index.ts";
 import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
@@ -23,7 +24,7 @@ const FLAGS = {
 export const leave = defineAction({
   usage: "--context HUB --context LEAVING... [FLAGS]",
   description:
-    "Every named cluster except the hub leaves. The ClusterMesh is deleted if fewer than two clusters would remain. The ConfigMap clustermesh-accept belongs to the cluster and is kept. So are ServiceExports, their CRDs, and the role that lets CoreDNS read ServiceImports.",
+    "Every named cluster except the hub leaves. The ClusterMesh is deleted if fewer than two clusters would remain. It undoes what join has changed in CoreDNS, and removes a controller that join has installed once the hub has no ClusterMesh. The ConfigMap clustermesh-accept belongs to the cluster and is kept. So are ServiceExports, their CRDs, and the role that lets CoreDNS read ServiceImports.",
   flags: FLAGS,
   run: (values, io) =>
     withContexts(values, 2, async (hub, leaving) => {
@@ -39,6 +40,7 @@ export const leave = defineAction({
         gone,
         timeoutMs: timeout,
         clock: systemClock,
+        controllerRemoval: () => controllerRemoval(hub, values),
       });
       if (steps.length > 0) return runSteps(steps, values, io);
       io.print(

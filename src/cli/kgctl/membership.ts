@@ -6,7 +6,9 @@ import { EXIT } from "../framework/errors.ts";
 import { booleanFlag, stringFlag } from "../framework/flag-types.ts";
 import type { FlagValues } from "../framework/flags.ts";
 import type { Io } from "../framework/io.ts";
+import { withProgress } from "../output/terminal.ts";
 import { CONTEXT_FLAGS } from "./clients.ts";
+import { confirm, YES_FLAG } from "./confirm.ts";
 
 export const MEMBERSHIP_FLAGS = {
   ...CONTEXT_FLAGS,
@@ -25,33 +27,29 @@ export const MEMBERSHIP_FLAGS = {
     help: `Namespace in each cluster for the hub's service account and the ConfigMap ${ACCEPT_CONFIG_MAP}`,
   }),
   dryRun: booleanFlag({ name: "dry-run", default: false, help: "Show the steps without running them" }),
-  yes: booleanFlag({ name: "yes", default: false, help: "Do not ask for confirmation" }),
+  yes: YES_FLAG,
 } as const;
 
-/** Returns the exit code. @throws InputError if a step fails */
+/** Lists the steps once: before asking, or with `--yes` as each is done. Returns the exit code. @throws InputError if a step fails */
 export async function runSteps(
   steps: readonly MembershipStep[],
   { dryRun, yes }: FlagValues<typeof MEMBERSHIP_FLAGS>,
   io: Io,
 ): Promise<number> {
-  io.print([dryRun ? "Steps (dry run):" : "Steps:", ...steps.map(({ text }) => `  ${text}`)]);
+  if (dryRun || !yes)
+    io.print([dryRun ? "Steps (dry run):" : "Steps:", ...steps.map(({ text }) => `  ${text}`)]);
   if (dryRun) return EXIT.ok;
-  if (!yes) {
-    io.print("Continue? [y/N] ", "");
-    if (!/^y(es)?$/i.test((await io.line()).trim())) {
-      io.print("Nothing was changed.");
-      return EXIT.failed;
-    }
-  }
-  for (const step of steps) {
+  if (!yes && !(await confirm(io))) return EXIT.failed;
+  for (const [index, step] of steps.entries()) {
     try {
-      const note = await step.run();
-      io.print(`done  ${step.text}${note === undefined ? "" : `: ${note}`}`);
+      const note = await withProgress(io, `Step ${index + 1} of ${steps.length}`, () => step.run());
+      if (yes || note !== undefined) io.print(`done  ${step.text}${note === undefined ? "" : `: ${note}`}`);
     } catch (cause) {
       const advice = "earlier steps are kept, and running the same command resumes";
       const lines = [...errorLines(cause), `(failed step: ${step.text}; ${advice})`];
       throw multilineError(lines, (message) => new InputError(message, { cause }));
     }
   }
+  if (!yes) io.print("All steps are done.");
   return EXIT.ok;
 }

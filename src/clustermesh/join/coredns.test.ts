@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type CoreDns, coreDnsProblems } from "./coredns.ts";
+import { applyEdit, undoEdit } from "./corefile.ts";
 
 const corefileWith = (plugin: string, zone = ".:53") =>
   `${zone} {\n    health {\n        lameduck 5s\n    }\n    ${plugin}\n    forward . {$UPSTREAM}\n}\n`;
@@ -121,5 +122,35 @@ describe("the Corefile edit", () => {
         "+ clusterset.local:5353 {",
         "+     kubernetes clusterset.local {",
       ]);
+  });
+});
+
+describe("an edit of the Corefile", () => {
+  const edited = (corefile: string) => applyEdit(corefile, editOf(corefile) ?? assert.fail("no edit"));
+
+  it("makes CoreDNS serve the zone, and is undone exactly", () => {
+    const cache = "cache 30 {\n\tdisable denial cluster.local\n    }";
+    const plugins = [
+      `kubernetes cluster.local {\n\tpods insecure\n    }\n    ${cache}`,
+      "kubernetes\tcluster.local # $& here",
+      "kubernetes",
+    ];
+    for (const corefile of plugins.flatMap((plugin) => [
+      corefileWith(plugin),
+      corefileWith(plugin).replaceAll("\n", "\r\n"),
+      corefileWith(plugin).trim(),
+    ])) {
+      const { text, replacements } = edited(corefile) ?? assert.fail(corefile);
+      assert.deepEqual(kinds({ corefile: text }), [], text);
+      assert.equal(undoEdit(text, replacements), corefile);
+      assert.equal(undoEdit(`# later\n${text}`, replacements), `# later\n${corefile}`);
+    }
+  });
+
+  it("is not made if its line is ambiguous, and not undone if its lines have changed", () => {
+    const corefile = corefileWith("kubernetes cluster.local");
+    assert.equal(edited(corefileWith("kubernetes cluster.local", "other:53") + corefile), undefined);
+    const { text = "", replacements } = edited(corefile) ?? {};
+    assert.equal(undoEdit(text.replace("multicluster", "ttl 5\nmulticluster"), replacements), undefined);
   });
 });

@@ -20,7 +20,8 @@ export const DNS_NAMESPACE = "kube-system";
 export const MIN_COREDNS = "1.12.2";
 
 /** k3s and AKS overwrite the Corefile, and import the user's server blocks from this ConfigMap. */
-const CUSTOM_CONFIG_MAP = "coredns-custom";
+export const CUSTOM_CONFIG_MAP = "coredns-custom";
+export const CUSTOM_KEY = "clusterset.server";
 
 /** NodeLocal DNSCache's ConfigMap has one of these names, depending on the installer. */
 const NODE_LOCAL_CONFIG_MAPS = ["node-local-dns", "nodelocaldns"];
@@ -142,18 +143,25 @@ export function coreDnsProblems(dns: CoreDns): readonly DnsProblem[] {
   return problems;
 }
 
-function corefileProblem({ version, configMap, corefile, mountsCustom }: CoreDns): DnsProblem {
+/** The edit, and whether it is a new server block for `CUSTOM_CONFIG_MAP`. */
+export function corefileChange({ corefile, mountsCustom }: CoreDns) {
   const blocks = parseCorefile(corefile);
   const isCustom = mountsCustom && importsServerFiles(blocks);
+  return { isCustom, lines: (isCustom ? undefined : pluginEdit(blocks)) ?? newServerBlock(blocks) };
+}
+
+function corefileProblem(dns: CoreDns): DnsProblem {
+  const { version, configMap } = dns;
+  const { isCustom, lines } = corefileChange(dns);
   const caution =
     version === undefined ? `Check that it is ${MIN_COREDNS} or newer, because its image does not say. ` : "";
   const change = isCustom
-    ? `Add the key clusterset.server to ConfigMap ${DNS_NAMESPACE}/${CUSTOM_CONFIG_MAP}, which you may have to create:`
+    ? `Add the key ${CUSTOM_KEY} to ConfigMap ${DNS_NAMESPACE}/${CUSTOM_CONFIG_MAP}, which you may have to create:`
     : `Change the Corefile with \`kubectl -n ${DNS_NAMESPACE} edit configmap ${shellQuote(configMap)}\`:`;
   return {
     kind: "no-multicluster",
     message: `CoreDNS does not serve ${CLUSTERSET_DOMAIN}`,
     fix: caution + change,
-    lines: (isCustom ? undefined : pluginEdit(blocks)) ?? newServerBlock(blocks),
+    lines,
   };
 }

@@ -87,6 +87,45 @@ export function newServerBlock(blocks: readonly Directive[]): readonly string[] 
   return [`${CLUSTERSET_DOMAIN}${port} {`, ...plugin, "}"].map((line) => `+ ${line}`);
 }
 
+/** A text of the Corefile, and what an edit has made of it. */
+export type Replacement = readonly [before: string, after: string];
+
+/** Applies the lines of `pluginEdit` or `newServerBlock`. Undefined unless each removed line occurs exactly once. */
+export function applyEdit(
+  corefile: string,
+  edit: readonly string[],
+): { text: string; replacements: Replacement[] } | undefined {
+  const hunks = edit
+    .join("\n")
+    .split(/\n(?=- )/)
+    .map((hunk) => hunk.split("\n"));
+  const replacements: Replacement[] = [];
+  let lines = corefile.split("\n");
+  for (const hunk of hunks) {
+    const [removed] = hunk.filter((line) => line.startsWith("- ")).map((line) => line.slice(2));
+    const added = hunk.filter((line) => line.startsWith("+ ")).map((line) => line.slice(2));
+    if (removed === undefined) {
+      const block = `${corefile === "" || corefile.endsWith("\n") ? "" : "\n"}${added.join("\n")}\n`;
+      return { text: corefile + block, replacements: [["", block]] };
+    }
+    const [before, ...others] = lines.filter((line) => line.trim().replaceAll("\t", " ") === removed);
+    if (before === undefined || others.length > 0) return undefined;
+    const after = added.map((line) => /^\s*/.exec(before)?.[0] + line).join("\n");
+    replacements.push([before, after]);
+    lines = lines.map((line) => (line === before ? after : line));
+  }
+  return { text: lines.join("\n"), replacements };
+}
+
+/** Keeps what others have changed since. Undefined if that includes the edit's own lines. */
+export function undoEdit(
+  corefile: string,
+  replacements: readonly Replacement[] | undefined,
+): string | undefined {
+  if (!replacements?.every(([, after]) => corefile.includes(after))) return undefined;
+  return replacements.reduce((text, [before, after]) => text.replace(after, () => before), corefile);
+}
+
 function isKubernetes({ words }: Directive): boolean {
   return words[0] === "kubernetes";
 }

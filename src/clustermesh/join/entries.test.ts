@@ -64,7 +64,10 @@ describe("joining dual-stack clusters", () => {
 
   it("rejects IPv6 pod ranges that overlap", async () => {
     const pods = [prefix("10.2.0.0/16"), prefix("fd00:1::/48")];
-    await assert.rejects(join(member("a", 1), member("b", 2, { pods })), /CIDR overlap .*fd00:1::\/56/);
+    await assert.rejects(
+      join(member("a", 1), member("b", 2, { pods })),
+      /the pod range of a \(fd00:1::\/56\) overlaps the pod range of b/,
+    );
   });
 
   it("rejects a range that shadows the unshared family of another cluster's Services", async () => {

@@ -1,6 +1,5 @@
 /** Builds each cluster's entry in the ClusterMesh, and checks that the controller would accept the result. */
 import { overlaps, type Prefix, parsePrefix } from "../../ip/index.ts";
-import { ignoreNotFound, PEERS } from "../../kube/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { meshIdOf, planClusters } from "../plan/index.ts";
 import { assertHasNetworksOf, hasNetworksOf } from "./context-checks.ts";
@@ -12,6 +11,7 @@ import {
   type NetworkKind,
   networksOfKind,
 } from "./networks.ts";
+import { describeOverlaps, withoutServices } from "./overlaps.ts";
 import { secretName } from "./secrets.ts";
 
 /** The data key of the kubeconfig in a Secret. */
@@ -29,6 +29,7 @@ export interface MemberEntry {
   /** The networks that the cluster reports, even if they are not exported. */
   readonly pods: readonly Prefix[];
   readonly services: readonly Prefix[];
+  readonly tunnels: readonly Prefix[];
 }
 
 /** Fields of an existing entry are kept unless a flag overrides them, because a user may have edited them. */
@@ -38,7 +39,6 @@ export async function buildEntry(
   current: ClusterMeshObject | undefined,
   signal?: AbortSignal,
 ): Promise<MemberEntry> {
-  await assertPeerCrd(member, signal);
   const { name } = member;
   const existing = current?.spec?.clusters.find((entry) => entry.name === name);
   const discovered = await discoverNetworks(member.client, {}, signal);
@@ -49,12 +49,12 @@ export async function buildEntry(
       ? (existing?.allowedNetworks ?? [])
       : found.flatMap(({ prefixes }) => prefixes.map(({ text }) => text));
   const ref = { name: secretName(input, member, current), key: KUBECONFIG_KEY };
-  const access = member === input.hub ? { local: true } : { kubeconfigSecretRef: ref };
+  const access = name === input.hub.name ? { local: true } : { kubeconfigSecretRef: ref };
   const keepalive =
     input.persistentKeepalive === undefined ? {} : { persistentKeepalive: input.persistentKeepalive };
   const entry: ClusterEntry = { ...existing, name, ...access, allowedNetworks, ...keepalive };
   const [pods, services] = [networksOfKind(discovered, "pods"), networksOfKind(discovered, "services")];
-  return { name, networks: found, entry, pods, services };
+  return { name, networks: found, entry, pods, services, tunnels: networksOfKind(discovered, "tunnels") };
 }
 
 /** Names the ranges of a dual-stack cluster that its entry shares in only one family. */
@@ -99,16 +99,6 @@ async function resolveNetworks(
   const rest = kept.filter((prefix) => !taken.some((each) => overlaps(prefix, each)));
   return [{ kind: "more", prefixes: rest, from: "the ClusterMesh" }, ...given];
 }
-
-async function assertPeerCrd({ name, client }: ClusterContext, signal?: AbortSignal): Promise<void> {
-  if (await client.listPage(PEERS, { limit: 1, signal }).catch(ignoreNotFound)) return;
-  const advice = "install kg or Kilo there first";
-  throw new JoinError("NotInstalled", `cannot join ${name}: the Peer CRD is not installed; ${advice}`);
-}
-
-/** Many clusters use the default service range and cannot change it, but their pods can still be joined. */
-const withoutServices = (names: readonly string[]) =>
-  `${names.map((name) => `--services ${name}=none`).join(" ")} leaves services out`;
 
 /** The flag that supplies each kind of network if it cannot be discovered. */
 const FLAG_OF: Readonly<Record<NetworkKind, string>> = {
@@ -161,15 +151,31 @@ export function assertNotBlocked(
     assertServicesNotShadowed(desired, members);
     return;
   }
-  const names = members
-    .filter((member) => serviceOverlaps(member, desired).length > 0)
-    .map(({ name }) => name);
-  const services = names.length === 0 ? "" : `; ${withoutServices(names)}`;
-  const advice =
-    blocked.reason === "CIDROverlap"
-      ? `; the networks of the clusters in a mesh must not overlap (including kg's --subnet)${services}`
-      : "";
-  throw new JoinError("Blocked", `cannot join: ${blocked.message}${advice}`);
+  const known = members.map(({ name, networks, ...reported }) => {
+    const of = (kind: NetworkKind) => [
+      ...reported[kind],
+      ...(networks === "kept" ? [] : networksOfKind(networks, kind)),
+    ];
+    return { name, pods: of("pods"), tunnels: of("tunnels"), services: of("services") };
+  });
+  const overlap =
+    blocked.reason === "CIDROverlap" ? describeOverlaps(desired.spec?.clusters ?? [], known) : undefined;
+  throw new JoinError("Blocked", `cannot join: ${overlap ?? blocked.message}`);
+}
+
+/** The joining clusters whose Service range overlaps that of another, or one of the mesh's networks. */
+export function withCommonServiceRange(
+  members: readonly MemberEntry[],
+  current: ClusterMeshObject | undefined,
+): string[] {
+  const isCommon = (member: MemberEntry) =>
+    (current !== undefined && serviceOverlaps(member, current).length > 0) ||
+    members.some(
+      (other) =>
+        other !== member &&
+        other.services.some((range) => member.services.some((own) => overlaps(own, range))),
+    );
+  return members.filter((member) => member.networks !== "kept" && isCommon(member)).map(({ name }) => name);
 }
 
 /**

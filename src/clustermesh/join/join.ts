@@ -1,6 +1,13 @@
 /** Plans the steps that add clusters to a mesh. */
 
-import { ignoreNotFound } from "../../kube/index.ts";
+import { PEER_CRD } from "../../api/index.ts";
+import {
+  CUSTOM_RESOURCE_DEFINITIONS,
+  ignoreNotFound,
+  ignoreUnreadable,
+  PEERS,
+  SERVICE_ACCOUNTS,
+} from "../../kube/index.ts";
 import { multilineError } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { CLUSTER_UID, REJOIN } from "../api/names.ts";
@@ -28,6 +35,7 @@ import {
   type MemberEntry,
   type MemberWithNetworks,
   omittedFamilyWarnings,
+  withCommonServiceRange,
   withEntries,
 } from "./entries.ts";
 import { applyObject, assertNotForeign, describeObject } from "./managed-objects.ts";
@@ -41,7 +49,7 @@ import {
 } from "./members.ts";
 import { NAMESPACES } from "./resources.ts";
 import { kubeconfigSecret, readMeshState, secretName } from "./secrets.ts";
-import { planServices, type ServicesInput, type ServicesPlan } from "./services.ts";
+import { planServices, type ServicesInput, type ServicesPlan, sharesServices } from "./services.ts";
 import { applyStep, hasPolicies, policySteps } from "./steps.ts";
 
 export interface JoiningMember extends MemberWithNetworks, MemberAddress {
@@ -63,6 +71,10 @@ export interface JoinInput extends MeshRef {
   readonly verify?: boolean | undefined;
   /** Undefined keeps the setting of the mesh. If it shares Services, so do the joining clusters. */
   readonly services?: ServicesInput | undefined;
+  /** Whether to make CoreDNS serve the imported Services. */
+  readonly editsDns?: boolean | undefined;
+  /** The steps that install the controller, which come first. */
+  readonly controllerSteps?: readonly MembershipStep[] | undefined;
 }
 
 export interface JoinPlan {
@@ -77,13 +89,37 @@ export interface JoinPlan {
 export async function planJoin(input: JoinInput, signal?: AbortSignal): Promise<JoinPlan> {
   const all = [input.hub, ...input.others];
   const uids = await distinctClusterUids(all, signal);
-  await assertNamespaceExists(input, signal);
+  const { controllerSteps = [] } = input;
+  const installsController = controllerSteps.length > 0;
+  if (!installsController || input.controller.namespace !== input.namespace)
+    await assertNamespaceExists(input, signal);
   for (const member of input.others) assertNotLoopback(member);
-  const state = await readMeshState(input, signal);
+  const state = await readMeshState({ ...input, installsController }, signal);
   const { meshes, current, account } = state;
   for (const member of input.others) await assertNotJoinedUnderOtherName(member, state, signal);
 
-  const clusters = await buildEntries(all, input, current, signal);
+  let clusters = await buildEntries(all, input, current, signal);
+  // Services that are shared by name need no route to the other cluster's range.
+  const common = sharesServices({ ...input, current }) ? withCommonServiceRange(clusters, current) : [];
+  const unrouted = all.filter(
+    ({ name, networks }) => common.includes(name) && networks.services === undefined,
+  );
+  if (unrouted.length > 0) {
+    const members = all.map((member) =>
+      unrouted.includes(member) ? { ...member, networks: { ...member.networks, services: [] } } : member,
+    );
+    clusters = (await buildEntries(members, input, current, signal)).map((cluster, index) => ({
+      ...cluster,
+      networks:
+        cluster.networks === "kept"
+          ? cluster.networks
+          : cluster.networks.map((network) =>
+              network.kind === "services" && members[index] !== all[index]
+                ? { ...network, from: "left out" }
+                : network,
+            ),
+    }));
+  }
   const desired = withEntries(
     current,
     input,
@@ -95,11 +131,17 @@ export async function planJoin(input: JoinInput, signal?: AbortSignal): Promise<
   const warnings = [
     ...clusters.flatMap(omittedFamilyWarnings),
     ...input.others.flatMap((member) => proxyWarning(member) ?? []),
+    ...unrouted.map(
+      ({ name }) =>
+        `the Service range of ${name} overlaps another cluster's, so other clusters reach only its exported Services`,
+    ),
+    ...(installsController ? [] : await missingAccountWarnings(input, signal)),
   ];
   for (const member of all)
     if (!(await hasPolicies(member, signal))) warnings.push(noPoliciesWarning(member));
   warnings.push(...services.warnings);
-  const steps: MembershipStep[] = [];
+  const steps = [...controllerSteps];
+  for (const member of all) steps.push(...(await peerCrdSteps(member, signal)));
   for (const member of input.others) {
     const ref = { name: secretName(input, member, current), namespace: input.namespace };
     const annotations = { [REJOIN]: member.rejoin, [CLUSTER_UID]: uids.get(member.name) ?? "" };
@@ -152,8 +194,25 @@ async function distinctClusterUids(
 
 async function assertNamespaceExists({ hub, namespace }: MeshRef, signal?: AbortSignal): Promise<void> {
   if (await hub.client.get(NAMESPACES, namespace, { signal }).catch(ignoreNotFound)) return;
-  const advice = "install the controller there first, or give --namespace";
+  const advice = "create it, or give --install-controller or another --namespace";
   throw new JoinError("NotInstalled", `cannot join: ${hub.name} has no namespace ${namespace}; ${advice}`);
+}
+
+/** A controller outside the cluster may have credentials of its own, so this is no error. */
+async function missingAccountWarnings(
+  { hub, controller: { namespace, name } }: JoinInput,
+  signal?: AbortSignal,
+) {
+  if (await hub.client.get(SERVICE_ACCOUNTS, name, { namespace, signal }).catch(ignoreUnreadable)) return [];
+  return [
+    `${hub.name} has no ServiceAccount ${namespace}/${name}, so the controller may not get its permissions; give its account with --controller, or use --install-controller`,
+  ];
+}
+
+/** An existing CRD is left to whatever has installed it. */
+async function peerCrdSteps(member: ClusterContext, signal?: AbortSignal): Promise<MembershipStep[]> {
+  if (await member.client.listPage(PEERS, { limit: 1, signal }).catch(ignoreNotFound)) return [];
+  return [applyStep(member, { resource: CUSTOM_RESOURCE_DEFINITIONS, object: { ...PEER_CRD } })];
 }
 
 /** A loopback address, as in kubeconfigs of kind, k3s or a port forward, works only on this machine. */

@@ -19,6 +19,7 @@ import { idOfEntry, inventoryOf, inventoryPatch } from "../sync/inventory.ts";
 import { accountObjects, type HubAccount, type ManagedObject, secretAccess } from "./account.ts";
 import { admissionPolicyObjects } from "./admission-policies.ts";
 import { assertRightContext } from "./context-checks.ts";
+import { dnsUndoSteps } from "./coredns-edit.ts";
 import {
   type ClusterContext,
   clusterUid,
@@ -41,6 +42,8 @@ export interface LeaveInput extends MeshRef {
   /** How long to wait for the controller to remove the Peers and imports, before deleting them directly. */
   readonly timeoutMs: number;
   readonly clock: Clock;
+  /** Plans the last steps, if the hub is left without a ClusterMesh. */
+  readonly controllerRemoval?: (() => Promise<readonly MembershipStep[]>) | undefined;
 }
 
 /**
@@ -94,16 +97,35 @@ export async function planLeave(input: LeaveInput, signal?: AbortSignal): Promis
       releaseStep(input, deadline, new Set(out.map((entry) => idOfEntry(current, entry)))),
     );
   }
+  const undoDns = (member: ClusterContext) =>
+    deferredChecks.has(member) ? deferredDnsUndo(member) : dnsUndoSteps(member, signal);
+  steps.push(...(await Promise.all(sharing.map(undoDns))).flat());
   const removed = [
     ...sharing.flatMap((member) => serviceRevocations(member, account)),
     ...[...secrets].flatMap(([member, secret]) => memberSteps(member, input, account, secret)),
   ];
   if (deletesMesh) removed.push(...removals(input.hub, policiesOf(account)));
   removed.push(...removals(input.hub, [...secrets.values()]));
-  for (const removal of removed) {
-    if (current !== undefined || (await removal.isNeeded(signal))) steps.push(removal);
-  }
+  steps.push(...(current === undefined ? await stillNeeded(removed, signal) : removed));
+  const isLast = deletesMesh && state.meshes.every((mesh) => mesh === current);
+  if (isLast) steps.push(...((await input.controllerRemoval?.()) ?? []));
   return steps;
+}
+
+async function deferredDnsUndo(member: ClusterContext): Promise<MembershipStep> {
+  return {
+    text: `${member.name}: undo the change to CoreDNS, if join has made one`,
+    run: async (signal) => {
+      const notes = [];
+      for (const step of await dnsUndoSteps(member, signal)) notes.push(await step.run(signal));
+      return notes.join("; ") || undefined;
+    },
+  };
+}
+
+async function stillNeeded(all: readonly Removal[], signal?: AbortSignal): Promise<Removal[]> {
+  const needed = await Promise.all(all.map((removal) => removal.isNeeded(signal)));
+  return all.filter((_, index) => needed[index]);
 }
 
 /**

@@ -42,15 +42,17 @@ export async function clusterUid({ client }: ClusterContext, signal?: AbortSigna
   return (await client.get(NAMESPACES, "kube-system", { signal })).metadata.uid ?? "";
 }
 
-/** @throws JoinError if the ClusterMesh CRD is not installed */
+/** @throws JoinError if the ClusterMesh CRD is not installed, unless it is about to be */
 export async function listMeshes(
   hub: ClusterContext,
   signal?: AbortSignal,
+  installsController = false,
 ): Promise<readonly ClusterMeshObject[]> {
   const list = await hub.client.list(CLUSTER_MESHES, { signal }).catch(ignoreNotFound);
-  if (list !== undefined) return list.items;
+  if (list !== undefined || installsController) return list?.items ?? [];
   const reason = `cannot use ${hub.name} as hub: the ClusterMesh CRD is not installed`;
-  const advice = "give the context of the hub, or install the controller there first";
+  const advice =
+    "give the context of the hub, or install the controller there first, as `join --install-controller` does";
   throw new JoinError("NotInstalled", `${reason}; ${advice}`);
 }
 

@@ -16,11 +16,11 @@ export interface MeshState extends MeshRef {
 }
 
 export async function readMeshState(
-  ref: MeshRef & { readonly kiloNamespace: string },
+  ref: MeshRef & { readonly kiloNamespace: string; readonly installsController?: boolean },
   signal?: AbortSignal,
 ): Promise<MeshState> {
   const { hub, namespace, name, kiloNamespace } = ref;
-  const meshes = await listMeshes(hub, signal);
+  const meshes = await listMeshes(hub, signal, ref.installsController);
   const joinedBy = `${await clusterUid(hub, signal)}/${namespace}/${name}`;
   const labelSelector = `${PEER_LABELS.mesh}=${name}`;
   const { items } = await hub.client.list(SECRETS, { namespace, labelSelector, signal });

@@ -18,6 +18,7 @@ import {
   withOwnerMetadata,
 } from "./account.ts";
 import { type CoreDns, coreDnsProblems, DNS_NAMESPACE, type DnsProblem, readCoreDns } from "./coredns.ts";
+import { dnsEditStep } from "./coredns-edit.ts";
 import { type ClusterContext, isMesh, JoinError, type MembershipStep } from "./members.ts";
 import { CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES } from "./resources.ts";
 import type { MeshState } from "./secrets.ts";
@@ -46,7 +47,7 @@ export interface ServicesGrant {
 export async function planServicesGrant(
   member: ClusterContext,
   entry: OwnEntry,
-  state: MeshState,
+  state: MeshState & { readonly editsDns?: boolean | undefined },
   grantee: ControllerAccount,
   signal?: AbortSignal,
 ): Promise<ServicesGrant> {
@@ -65,7 +66,12 @@ export async function planServicesGrant(
       applyStep(member, object),
     ),
   ];
-  return { steps, dns: dns && coreDnsProblems({ ...dns, mayReadImports: true }) };
+  const problems = dns && coreDnsProblems({ ...dns, mayReadImports: true });
+  // The edit comes last, because CoreDNS then needs the CRD and its role.
+  const edit = state.editsDns && dns && problems && dnsEditStep(member, dns, problems);
+  return edit
+    ? { steps: [...steps, edit], dns: problems.filter(({ kind }) => kind !== "no-multicluster") }
+    : { steps, dns: problems };
 }
 
 /** The `joinedBy` of the mesh whose role is in this cluster. Undefined if there is no role. */

@@ -5,6 +5,7 @@ import type { ServicesSpec } from "../api/types.ts";
 import { servicesSpecOf } from "../services/sync/spec-backup.ts";
 import { accountName, type ControllerAccount } from "./account.ts";
 import type { DnsProblem } from "./coredns.ts";
+import { dnsUndoSteps } from "./coredns-edit.ts";
 import type { MemberEntry } from "./entries.ts";
 import { type ClusterContext, JoinError, type MembershipStep } from "./members.ts";
 import type { MeshState } from "./secrets.ts";
@@ -43,7 +44,13 @@ type JoinState = MeshState & {
   readonly others: readonly ClusterContext[];
   readonly controller: ControllerAccount;
   readonly services?: ServicesInput | undefined;
+  readonly editsDns?: boolean | undefined;
 };
+
+/** Whether the mesh shares Services after the join. */
+export function sharesServices({ services, current }: Pick<JoinState, "services" | "current">): boolean {
+  return services?.enabled ?? (current && servicesSpecOf(current))?.enabled ?? false;
+}
 
 /** Changes nothing, and makes no request for a mesh without Services. @throws JoinError, KubeError */
 export async function planServices(
@@ -51,9 +58,10 @@ export async function planServices(
   entries: readonly MemberEntry[],
   signal?: AbortSignal,
 ): Promise<ServicesPlan> {
-  const { services, current } = state;
-  if (services?.enabled ?? (current && servicesSpecOf(current))?.enabled)
-    return planSharing(state, entries, signal);
+  const { services } = state;
+  if (sharesServices(state)) return planSharing(state, entries, signal);
+  if (state.editsDns)
+    throw new JoinError("NotInstalled", "cannot change CoreDNS: Services are off; give --services");
   if (services?.endpointRetentionSeconds !== undefined)
     throw new JoinError(
       "NotInstalled",
@@ -101,10 +109,12 @@ async function planStop(state: JoinState, deadline: Deadline, signal?: AbortSign
   const members: ClusterContext[] = [];
   for (const member of [hub, ...others])
     if (existing?.enabled || (await hasServicesGrant(member, account, signal))) members.push(member);
+  const dnsSteps = await Promise.all(members.map((member) => dnsUndoSteps(member, signal)));
   return {
     ...NO_CHANGE,
     spec: existing && { ...existing, enabled: false },
     revocations: [
+      ...dnsSteps.flat(),
       ...members.map((member) => importsRemovalStep(member, account, deadline)),
       ...(members.length === 0
         ? []

@@ -23,6 +23,7 @@ import {
   type TargetSummary,
 } from "./conflicts/target.ts";
 import { buildExport, type ClusterExport } from "./export/cluster-export.ts";
+import { isRoaming } from "./export/endpoint.ts";
 import { parseSourceNode } from "./export/node.ts";
 import { haveSameArgs, isEqual, memoize, memoizeEach, neverReuse, reuseEqualFields } from "./memoize.ts";
 import type { ClusterId, ClusterView, MemberPlan, MeshId, NodeRoles, PairPlan } from "./model.ts";
@@ -269,9 +270,20 @@ function audienceOf(exported: ClusterExport, target: TargetSummary): Audience {
     // Only a source with failover gets the Peers of the target's standbys, and so can answer them.
     takesWitnesses: target.needsWitnesses && exported.hasFailover,
     offersPause: target.offersPause,
+    usesInternalIPs: !target.hasEndpoint && mayShareNetwork(exported, target),
   };
 }
 
-function audienceKey({ families, takesStandbys, takesWitnesses, offersPause }: Audience): string {
-  return `${families} ${takesStandbys} ${takesWitnesses} ${offersPause}`;
+/** Clusters that use the same address are on different networks. */
+function mayShareNetwork({ segments }: ClusterExport, target: TargetSummary): boolean {
+  return segments.every(
+    ({ endpoints, hosts, undeclared }) =>
+      isRoaming(endpoints) &&
+      endpoints.announced === undefined &&
+      ![...hosts, ...undeclared].some(({ text }) => target.hosts.has(text)),
+  );
+}
+
+function audienceKey(audience: Audience): string {
+  return Object.values(audience).join(" ");
 }

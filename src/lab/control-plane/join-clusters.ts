@@ -44,6 +44,11 @@ export async function joinClusters(lab: Lab, options: JoinOptions): Promise<Join
   const { api } = hub.controlPlane;
   const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: HUB_NAMESPACE } };
   await api.expect("POST", "/api/v1/namespaces", namespace);
+  // For `kgctl clustermesh join`. Only real API servers have service accounts.
+  await api.expect("POST", "/api/v1/namespaces", { ...namespace, metadata: { name: "kilo-system" } });
+  await api.send("POST", "/api/v1/namespaces/kilo-system/serviceaccounts", {
+    metadata: { name: "clustermesh" },
+  });
   const others = members.map(({ name }) => name).filter((name) => name !== options.hub);
   await hub.controlPlane.grant(hubRbac(others));
   for (const name of others) {
@@ -102,7 +107,7 @@ async function waitForRestart(controller: Daemon, signal: AbortSignal): Promise<
   return !signal.aborted;
 }
 
-/** The controller uses a client certificate here, instead of a service account. */
+/** The controller uses a client certificate here, with its service account's name. */
 async function startController(lab: Lab, hub: Cluster): Promise<Daemon> {
   const host = hub.controlPlaneHost;
   if (host === undefined)

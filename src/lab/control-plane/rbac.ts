@@ -17,8 +17,8 @@ export interface RbacObject {
 export const AGENT_GROUP = "kilomesh:agents";
 const CONTROLLER_GROUP = "kilomesh:clustermesh";
 
-/** The user of the ClusterMesh controller in every cluster. */
-export const HUB_USER = { name: "clustermesh", groups: [CONTROLLER_GROUP] };
+/** The user of the ClusterMesh controller in every cluster. It is the one that `kgctl clustermesh join` grants roles to. */
+export const HUB_USER = { name: "system:serviceaccount:kilo-system:clustermesh", groups: [CONTROLLER_GROUP] };
 
 export function agentRbac(): RbacObject[] {
   return AGENT_ACCESS.flatMap((access) => roleAndBinding(AGENT_GROUP, access));

@@ -33,6 +33,8 @@ export interface NodeEndpoints {
    * firewall, so the node still counts as roaming, and targets try it only until they discover another.
    */
   readonly announced?: SocketEndpoint | undefined;
+  /** From the InternalIPs, if there is no other endpoint. Used only between clusters that both have none. */
+  readonly internal?: NodeEndpoints["external"] | undefined;
 }
 
 const NO_ENDPOINTS: NodeEndpoints = { external: {} };
@@ -53,13 +55,20 @@ export function endpointsOf(node: NodeObject, port: number): NodeEndpoints | str
     const explicit = parseEndpointAnnotation(text);
     return explicit === undefined ? `${annotation} ${quoted(text)}` : { explicit, external: {} };
   }
-  const addresses = addressesOf(node, "ExternalIP").filter((address) => !isPodAddress(node, address));
-  if (addresses.length === 0) return { ...NO_ENDPOINTS, announced: announcedEndpoint(node) };
-  const firstOf = (family: Family) => {
-    const address = addresses.find((each) => each.family === family);
-    return address && socketEndpoint(address, port);
+  const endpointsAt = (type: AddressType) => {
+    const addresses = addressesOf(node, type).filter((address) => !isPodAddress(node, address));
+    const firstOf = (family: Family) => {
+      const address = addresses.find((each) => each.family === family);
+      return address && socketEndpoint(address, port);
+    };
+    return addresses.length === 0 ? undefined : { 4: firstOf(4), 6: firstOf(6) };
   };
-  return { external: { 4: firstOf(4), 6: firstOf(6) } };
+  const external = endpointsAt("ExternalIP");
+  if (external !== undefined) return { external };
+  const announced = announcedEndpoint(node);
+  return announced
+    ? { ...NO_ENDPOINTS, announced }
+    : { ...NO_ENDPOINTS, internal: endpointsAt("InternalIP") };
 }
 
 /**

@@ -51,6 +51,8 @@ export interface Audience {
   /** Whether Peers name their segment's tunnel address, for the target's standbys to probe. */
   readonly takesWitnesses: boolean;
   readonly offersPause: boolean;
+  /** Whether the clusters can only connect over a private network. */
+  readonly usesInternalIPs: boolean;
 }
 
 interface BaselineInput {
@@ -89,7 +91,7 @@ export function buildBaseline(
   const { families } = audience;
   const problems: Problem[] = [];
   const endpoints = exported.segments.map((each) =>
-    usableEndpoint(each, member, exported, families, problems),
+    usableEndpoint(each, member, exported, audience, problems),
   );
   const endpointAddresses = new Map(
     endpoints.flatMap((endpoint) =>
@@ -107,7 +109,7 @@ export function buildBaseline(
     return canReuse && isUnchanged ? last : buildDraft(input, segment, selected, endpoint, last);
   };
   const standbys = (audience.takesStandbys ? exported.standbys : []).flatMap((standby) => {
-    const { endpoint } = selectEndpoint(standby.endpoints, families);
+    const { endpoint } = endpointFor(standby.endpoints, audience);
     // Traffic to the node's address matters more than its standby tunnel, which would be routed into the leader's.
     const isCarried =
       endpoint?.kind === "address" ? carries(endpoint) : possibleEndpoints(standby).length > 0;
@@ -225,15 +227,20 @@ function lazyRouteCheck({ exported, endpointAddresses }: BaselineInput): Baselin
   };
 }
 
+function endpointFor(endpoints: ExportedSegment["endpoints"], { families, usesInternalIPs }: Audience) {
+  return selectEndpoint(usesInternalIPs ? { external: endpoints.internal ?? {} } : endpoints, families);
+}
+
 /** Drops an endpoint inside the cluster's own pod CIDRs or tunnel addresses, which a Peer has to carry. */
 function usableEndpoint(
   { node, endpoints }: ExportedSegment,
   { networks }: Member,
   { segments }: ClusterExport,
-  families: readonly Family[],
+  audience: Audience,
   problems: Problem[],
 ): Endpoint | undefined {
-  const { endpoint, sharesFamily } = selectEndpoint(endpoints, families);
+  const { families } = audience;
+  const { endpoint, sharesFamily } = endpointFor(endpoints, audience);
   if (endpoint === undefined) return undefined;
   if (endpoint.kind === "address" && networks.some((each) => containsAddress(each, endpoint.address))) {
     const tunneled = segments.flatMap(({ pods, tunnel }) => [...pods, tunnel]);

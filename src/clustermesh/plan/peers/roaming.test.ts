@@ -95,14 +95,24 @@ describe("two clusters whose nodes have no ExternalIP", () => {
     assert.equal(endpointAfter("198.51.100.7"), "198.51.100.7:51820");
   });
 
-  it("report that they cannot connect if neither has a public address", () => {
+  it("connect by their InternalIPs if neither has a public address", () => {
     const a = { ...A, nodes: [without(A1, "192.168.1.1:51820")] };
     const b = { ...B, nodes: [without(B1, "192.168.2.1:51820")] };
+    const plan = pair(planInput({ a, b }), "a", "b");
+    const [peer] = peersOf(plan);
+    assert.deepEqual([peer?.endpoint, plan.hasNoEndpoints], ["192.168.1.1:51820", undefined]);
+    assert.equal(peer?.allowedIPs.includes("192.168.1.1/32"), false);
+    assert.equal(peersOf(pair(planInput({ a, b: B }), "a", "b"))[0]?.endpoint, undefined);
+  });
+
+  it("report that they cannot connect if they use the same private address", () => {
+    const a = { ...A, nodes: [without(A1, "192.168.1.1:51820")] };
+    const b = { ...B, nodes: [without({ ...B1, internal: ["192.168.1.1"] }, "192.168.1.1:51820")] };
     for (const [source, target] of [["a", "b"] as const, ["b", "a"] as const]) {
       const plan = pair(planInput({ a, b }), source, target);
       assert.deepEqual(
         [plan.peers.size, plan.hasNoEndpoints, ...reasonsOf(plan.problems)],
-        [1, true, "NodeNoEndpoint"],
+        [1, true, "NetworkInTarget", "NodeNoEndpoint"],
       );
     }
   });

@@ -17,7 +17,9 @@ import {
 import { OTHER_CA, TEST_CA } from "../../../../src/kube/certificates.test-kit.ts";
 import {
   CONFIG_MAPS,
+  CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
+  ignoreNotFound,
   type KubeClient,
   NODES,
   PEERS,
@@ -85,6 +87,21 @@ describe("joining and leaving a ClusterMesh", () => {
     );
     const { clusters } = await plan(none, none);
     assert.deepEqual(clusters[1]?.entry.allowedNetworks, ["10.2.0.0/24", "10.200.1.0/24"]);
+  });
+
+  it("installs the Peer CRD where it is missing", async () => {
+    await b.client.delete(CUSTOM_RESOURCE_DEFINITIONS, "peers.kilo.squat.ai");
+    await until(
+      "the CRD is gone",
+      async () => (await b.client.list(PEERS).catch(ignoreNotFound)) === undefined,
+    );
+    const { steps } = await planJoin(input());
+    assert.match(steps[0]?.text ?? "", /b: CustomResourceDefinition peers\.kilo\.squat\.ai/);
+    await runAll(steps.slice(0, 1));
+    await until(
+      "Peers are served",
+      async () => (await b.client.list(PEERS).catch(ignoreNotFound)) !== undefined,
+    );
   });
 
   it("does not touch a service account of the same name that has another owner", async () => {
@@ -254,8 +271,12 @@ describe("joining and leaving a ClusterMesh", () => {
       );
 
       assert.match(
-        await run("join", "--yes", ...services),
+        await run("join", "--yes", "--wait=false", ...services),
         /^0 .*done {2}a: ClusterMesh kilo-system\/clusters of a, b\n$/s,
+      );
+      assert.match(
+        await run("join", "--yes", "--patience=1s", ...services),
+        /^1 .*no status yet; is the controller .* running.*has not become ready/s,
       );
       const status = await run("status");
       assert.match(status, /^1 ClusterMesh kilo-system\/clusters of a, b: no status yet/);
@@ -284,7 +305,7 @@ describe("joining and leaving a ClusterMesh", () => {
     file.users[1].user = { token: GATEWAY_TOKEN, as: "jane", "as-groups": ["system:masters"] };
     await writeFile(join(folder, "config"), JSON.stringify(file));
     const common = [`--kubeconfig=${folder}/config`, "--context=a", "--context=b", "--name=prod", "--yes"];
-    const services = ["--services=a=none", "--services=b=none"];
+    const services = ["--services=a=none", "--services=b=none", "--wait=false"];
     const joinAt = (server: string, ...flags: string[]) =>
       runCommand(["clustermesh", "join", ...common, ...services, `--server=b=${server}`, ...flags]);
     const stored = async () => {

@@ -490,7 +490,15 @@ function run(subcommand: string, ...flags: string[]): Promise<string> {
 }
 
 function runJoin(...flags: string[]): Promise<string> {
-  return run("join", ...flags, "--services", "a=none", "--services=b=none", `--server=b=${b.config.server}`);
+  return run(
+    "join",
+    ...flags,
+    "--wait=false",
+    "--services",
+    "a=none",
+    "--services=b=none",
+    `--server=b=${b.config.server}`,
+  );
 }
 
 /** The ClusterMesh CRD as a controller without Services installs it. */
