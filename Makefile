@@ -9,12 +9,15 @@
 ##   API=real            demos, bench: use kube-apiserver and etcd
 ##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, agent, gateways, clustermesh, services, meshmesh, cluster, dashboard, all)
 ##   RECORD=1            bench, with WHAT=all or a run that docs/benchmarks.md lists: regenerate that page
+##   IMAGE=NAME:TAG      image: the name in the archive; ARCHITECTURE=arm64 or amd64 builds for another machine
 ##   REGISTRY=HOST/PATH  release, publish: the registry for images and charts
 
 SHELL := /bin/sh
 .DEFAULT_GOAL := help
 .SUFFIXES:
 BIN := node_modules/.bin
+# Nodes keep an image whose tag they already have, so each commit gets its own.
+IMAGE ?= localhost/kg:sha-$(shell git rev-parse --short=7 HEAD 2>/dev/null || echo unknown)
 
 .PHONY: help
 help: ## List the targets
@@ -103,6 +106,13 @@ screenshot: install build ## Retake docs/dashboard.png from a mesh in the lab (r
 
 .PHONY: prove
 prove: bench ## Alias of bench
+
+.PHONY: image
+image: node_modules/.package-lock.json ## Build the image as dist/image.tar, for nodes without a registry; needs no Docker
+	@mkdir -p dist
+	scripts/image/build.sh $(IMAGE) dist/image.tar
+	@echo "On each node: ctr --namespace k8s.io images import image.tar"
+	@echo "Then:         kgctl install --image $(IMAGE)"
 
 .PHONY: release
 release: node_modules/.package-lock.json ## Build images with SBOMs, charts, manifests and the npm package into dist/release

@@ -352,6 +352,7 @@ spec:
             - --mtu=auto
             - --interface=kilo0
             - --cni=true
+            - --cni-bandwidth
             - --wireguard=tunnel
             - --accept-namespace=kube-system
             - --listen=:1107

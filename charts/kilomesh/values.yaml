@@ -34,6 +34,9 @@ mesh:
   # addresses, such as a LAN. `crosssubnet` encapsulates only between subnets. `always`, Kilo's default, suits
   # clouds that drop pod addresses. IPIP needs IP protocol 4 to be allowed between the nodes.
   encapsulate: never
+  # Carry all traffic within a location in VXLAN, which works in every cloud and needs UDP port 4790 between its
+  # nodes. Two running nodes keep the path of `encapsulate` until both have answered over VXLAN.
+  vxlan: false
   # Route pod traffic between the nodes of a location. Set to false if something else does, such as a cloud's
   # route controller. Always false with `cni.compatibility`.
   local: true
@@ -81,9 +84,11 @@ cni:
   # In add-on mode, CIDRs outside the cluster to which the CNI may send unencrypted overlay packets, such as the
   # nodes of a Cilium ClusterMesh.
   overlayAllow: []
+  # Add the bandwidth plugin, which applies the pod annotations kubernetes.io/ingress-bandwidth and egress-bandwidth.
+  bandwidth: false
   # Directory in which the container runtime looks for CNI configuration.
   configFolder: /etc/cni/net.d
-  # Directory for the bridge, host-local, loopback and portmap plugins. Plugins installed by others are kept.
+  # Directory for the CNI plugins. Plugins installed by others are kept.
   pluginFolder: /opt/cni/bin
 
 iptables:

@@ -250,6 +250,7 @@ export const SUITES = {
   "meshmesh-pods": onRealCluster(MESHMESH_PODS),
   "check-ins": onRealCluster(CHECK_INS),
   connectivity: onRealCluster(CONNECTIVITY),
+  install: onRealCluster("test/e2e/install", "scripts/mcs.sh"),
   migration: onRealCluster(MIGRATION),
   "kubernetes-network": {
     ...onRealCluster("test/e2e/kubernetes-network", "scripts/mcs.sh", "scripts/network-tests.sh"),

@@ -80,10 +80,19 @@ describe("kgctl, with dangerous text in the cluster", () => {
   }
 
   it("is tried with every command that reads a cluster and ends by itself", () => {
+    // The first three need Helm.
     const untried = Object.keys(COMMANDS).filter(
       (name) => !LINES.some((line) => `${line} `.startsWith(`${name} `)),
     );
-    assert.deepEqual(untried, ["dashboard", "connect", "completion", "version"]);
+    assert.deepEqual(untried, [
+      "install",
+      "upgrade",
+      "uninstall",
+      "dashboard",
+      "connect",
+      "completion",
+      "version",
+    ]);
   });
 
   for (const line of LINES)

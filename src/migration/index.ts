@@ -4,5 +4,5 @@ export { NodeMover, readCniSettings, readInstallations } from "./cluster.ts";
 export type { Installations } from "./plan/objects.ts";
 export { type PreflightFinding, type PreflightReport, preflight } from "./plan/preflight.ts";
 export { MIGRATION_LABEL, type Target } from "./plan/steps.ts";
-export { translate } from "./plan/values.ts";
+export { nested, translate } from "./plan/values.ts";
 export { stopKilo } from "./stop-kilo.ts";

@@ -62,6 +62,10 @@ spec:
             - --hostname=$(NODE_NAME)
             {{- with include "kilomesh.apiFlags" . }}{{ . | nindent 12 }}{{ end }}
             - --encapsulate={{ $mode.encapsulate }}
+            {{- if .Values.mesh.vxlan }}
+            {{- if not $mode.local }}{{ fail "mesh.vxlan cannot be used with cni.compatibility or mesh.local=false" }}{{ end }}
+            - --vxlan
+            {{- end }}
             - --subnet={{ .Values.mesh.subnet }}
             - --mesh-granularity={{ .Values.mesh.granularity }}
             - --topology-label={{ .Values.mesh.topologyLabel }}
@@ -78,6 +82,9 @@ spec:
             - --internal-cidr=$(NODE_IP)/32
             {{- end }}
             - --cni={{ $mode.cni }}
+            {{- if and $mode.cni .Values.cni.bandwidth }}
+            - --cni-bandwidth
+            {{- end }}
             {{- with .Values.cni.compatibility }}
             - --compatibility={{ . }}
             {{- end }}

@@ -3,6 +3,9 @@ import { version } from "../framework/command.ts";
 import type { Actions } from "./commands.ts";
 
 export const ACTIONS: Actions = {
+  install: async () => (await import("./install/index.ts")).install,
+  upgrade: async () => (await import("./install/index.ts")).upgrade,
+  uninstall: async () => (await import("./install/index.ts")).uninstall,
   status: async () => (await import("./status/index.ts")).status,
   doctor: async () => (await import("./doctor/index.ts")).doctor,
   "connectivity test": async () => (await import("./connectivity/index.ts")).test,

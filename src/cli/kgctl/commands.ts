@@ -14,6 +14,9 @@ export const GROUPS: Readonly<Record<string, string>> = {
 
 /** Summaries by name, in the order of the help. */
 export const COMMANDS = {
+  install: "Install Kilomesh in a cluster, with values that suit it",
+  upgrade: "Upgrade Kilomesh, and keep its values",
+  uninstall: "Remove Kilomesh from a cluster and its nodes",
   status: "Show locations, leaders, Peers and tunnels",
   doctor: "Find what is wrong with the mesh, and how to fix it",
   "connectivity test": "Send real traffic between test pods, Services and nodes",

@@ -21,6 +21,8 @@ export interface ClusterConfig {
   readonly insecureSkipTlsVerify?: boolean | undefined;
   /** The origin of this configuration, for messages: `kubeconfig /etc/x, context y`. */
   readonly source: string;
+  /** The name of the kubeconfig's context. Only kgctl sets it. */
+  readonly context?: string | undefined;
   /** The default namespace, if the configuration has one. */
   readonly namespace?: string | undefined;
   /** Returns the proxy through which an address is reached, if any. Only kgctl uses proxies. */

@@ -6,6 +6,8 @@ import type { ClusterConfig } from "./cluster-config.ts";
 import { parseKubeconfig, Section } from "./section.ts";
 
 export interface SelectedContext {
+  /** Empty if there is none. */
+  readonly name: string;
   readonly cluster: Section;
   readonly user: Section;
   readonly userName: string;
@@ -54,6 +56,7 @@ export function selectContext(
   const userName = context?.string("user") ?? "";
   const { origin } = context ?? all;
   return {
+    name,
     cluster: cluster ?? none,
     // kubectl looks at the user only for TLS.
     user: find("user", userName, /^https:/i.test(server)) ?? none,

@@ -106,6 +106,7 @@ function contextConfig(selected: SelectedContext, flags: KubectlFlags, host: Con
   const headers = impersonationHeaders(user, flags);
   const connection = {
     server,
+    context: selected.name,
     proxyFor: proxySelector(host.env, cluster),
     systemRoots: () => systemRoots(host.env),
     headers: () => headers,

@@ -44,6 +44,16 @@ test("reading a missing file returns undefined and creates nothing", async () =>
   assert.throws(() => statSync(net));
 });
 
+test("adds the bandwidth plugin once on request, and leaves it to an agent without the request", async () => {
+  await createCniFile({ path }).write(state);
+  const file = createCniFile({ path, bandwidth: true });
+  assert.equal(await file.read(), undefined);
+  assert.deepEqual([await file.write(state), await file.write(state)], [true, false]);
+  assert.equal(await createCniFile({ path }).write(state), false);
+  const types = JSON.parse(readFileSync(path, "utf8")).plugins.map(({ type }: { type: string }) => type);
+  assert.deepEqual(types, ["bridge", "portmap", "bandwidth"]);
+});
+
 test("finds the file that a runtime would use instead, unless that one runs our plugins", async () => {
   const file = createCniFile({ path });
   await file.write(state);

@@ -36,6 +36,8 @@ export class CniFileError extends Error {
 }
 
 export interface CniFileOptions {
+  /** Whether to add the `bandwidth` plugin. Without its binary, no pod would start. @default false */
+  readonly bandwidth?: boolean | undefined;
   /** @default /etc/cni/net.d/10-kilo.conflist */
   readonly path?: string | undefined;
   /**
@@ -58,11 +60,14 @@ export interface CniFileOptions {
 export function createCniFile(options: CniFileOptions = {}): CniFile {
   const path = options.path ?? CNI_FILE;
   const checksum = new CniFileChecksum(options.stateFolder, path);
+  const lacksBandwidth = (config: unknown) =>
+    options.bandwidth === true && withoutBandwidth(config) !== undefined;
   return {
     read: async () => {
       const content = await readText(path).catch(() => undefined);
-      const plugin = ownPlugin(parse(content));
-      return plugin === undefined ? undefined : readState(plugin);
+      const config = parse(content);
+      const plugin = ownPlugin(config);
+      return plugin === undefined || lacksBandwidth(config) ? undefined : readState(plugin);
     },
     write: async (state) => {
       const text = await readText(path);
@@ -70,9 +75,10 @@ export function createCniFile(options: CniFileOptions = {}): CniFile {
       if (text !== undefined) assertWritable(path, existing);
       if (isTooDeep(existing)) throw foreignFileError(path, `it is nested deeper than ${MAX_DEPTH} levels`);
       const plugin = ownPlugin(existing);
-      if (plugin !== undefined && sameState(readState(plugin), state)) return false;
+      if (plugin !== undefined && sameState(readState(plugin), state) && !lacksBandwidth(existing))
+        return false;
       const isOwn = text === undefined || plugin === undefined || (await isWrittenByKg(text, checksum));
-      const desired = render(existing, state);
+      const desired = render(existing, state, options.bandwidth);
       await writeText(path, desired);
       if (isOwn) await storeChecksum(checksum, path, desired);
       return true;
@@ -150,8 +156,15 @@ function defaultConfig(): JsonObject {
   };
 }
 
-function render(existing: unknown, state: CniState): string {
+/** The chain of plugins, if there is one and it lacks `bandwidth`. */
+function withoutBandwidth(config: unknown): unknown[] | undefined {
+  const plugins = isObject(config) && Array.isArray(config.plugins) ? config.plugins : undefined;
+  return plugins?.some((plugin) => isObject(plugin) && plugin.type === "bandwidth") ? undefined : plugins;
+}
+
+function render(existing: unknown, state: CniState, addsBandwidth = false): string {
   const config = ownPlugin(existing) === undefined ? defaultConfig() : existing;
+  if (addsBandwidth) withoutBandwidth(config)?.push({ type: "bandwidth", capabilities: { bandwidth: true } });
   const plugin = ownPlugin(config);
   if (plugin !== undefined) {
     plugin.mtu = state.mtu;

@@ -37,6 +37,7 @@ describe("installCniPlugins", () => {
     await writeFile(join(folder, "host/portmap"), "changed since");
     await writeImagePlugins("2");
     assert.deepEqual(await install(), [
+      "bandwidth: updated",
       "bridge: kept, not managed by kg",
       "host-local: updated",
       "loopback: updated",

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { errorMessage } from "../../runtime/index.ts";
 import { replaceFile } from "./replace-file.ts";
 
-/** The plugins in the default CNI file, plus `loopback`, which container runtimes need. */
-export const CNI_PLUGINS = ["bridge", "host-local", "loopback", "portmap"] as const;
+/** The plugins that the CNI file can have, plus `loopback`, which container runtimes need. */
+export const CNI_PLUGINS = ["bandwidth", "bridge", "host-local", "loopback", "portmap"] as const;
 
 export interface CniPluginOptions {
   /** Directory that contains the plugins to install. */

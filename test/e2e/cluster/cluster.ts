@@ -28,6 +28,8 @@ export interface ClusterOptions {
   readonly images?: readonly string[] | undefined;
   /** Nodes whose kube-proxy runs in iptables mode instead of nftables mode. @default none */
   readonly iptables?: readonly string[] | undefined;
+  /** Sets the Nodes' addresses as a cloud controller does, with these ExternalIPs by name, but no region label. */
+  readonly externalIPs?: Readonly<Record<string, string>> | undefined;
   /** Run the default Kubernetes on etcd 3.4, whichever versions the suite selects. @default false */
   readonly older?: boolean | undefined;
 }
@@ -121,7 +123,7 @@ export class RealCluster {
   async #startNode(host: LabHost): Promise<void> {
     const { lab, kubernetes, programs } = this;
     const { name } = host;
-    const { podRange, clusterDns, images = [], iptables = [] } = this.#options;
+    const { podRange, clusterDns, images = [], iptables = [], externalIPs } = this.#options;
     const folder = lab.underlay.diskFolder(name, "node");
     const files = nodeFiles({
       name,
@@ -129,7 +131,7 @@ export class RealCluster {
       podRange,
       clusterDns,
       address: host.address,
-      location: host.resolved.site?.name ?? name,
+      location: externalIPs ? undefined : (host.resolved.site?.name ?? name),
       isControlPlane: host === this.controlPlane,
       proxyMode: iptables.includes(name) ? "iptables" : "nftables",
       kubelet: kubeconfigOf(kubernetes, `system:node:${name}`),
@@ -147,6 +149,19 @@ export class RealCluster {
       if (!node.running) throw new Error(`cannot start node ${name}: node.sh exited\n${node.tail()}`);
       return (await kubernetes.send("GET", `/api/v1/nodes/${name}`)).status === 200;
     });
+    if (externalIPs === undefined) return;
+    const addresses = Object.entries({ InternalIP: host.address, ExternalIP: externalIPs[name] }).flatMap(
+      ([type, address]) => (address ? { type, address } : []),
+    );
+    await this.kubectl([
+      "patch",
+      "node",
+      name,
+      "--subresource=status",
+      "--type=merge",
+      `--patch=${JSON.stringify({ status: { addresses } })}`,
+    ]);
+    await this.kubectl(["taint", "node", name, "node.cloudprovider.kubernetes.io/uninitialized-"]);
   }
 
   async #startControllers(): Promise<void> {

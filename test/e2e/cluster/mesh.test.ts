@@ -59,10 +59,10 @@ describe("the mesh in a real cluster", () => {
   });
 
   it("the installed CNI plugins run without the host's libraries", async () => {
-    const script = `cd "$(mktemp -d)" && trap 'rm -rf "$PWD"' EXIT && cp /opt/cni/bin/* . && for plugin in bridge host-local loopback portmap; do
+    const script = `cd "$(mktemp -d)" && trap 'rm -rf "$PWD"' EXIT && cp /opt/cni/bin/* . && for plugin in bandwidth bridge host-local loopback portmap; do
       CNI_COMMAND=VERSION chroot . /$plugin </dev/null || exit; done`;
     const answers = await lab.host("north-1").run(["sh", "-c", script]);
-    assert.equal(answers.match(/"cniVersion"/g)?.length, 4);
+    assert.equal(answers.match(/"cniVersion"/g)?.length, 5);
   });
 
   it("pods reach services and the API server by their service addresses", async () => {

@@ -7,8 +7,8 @@ export interface NodeSettings {
   readonly name: string;
   /** The internal IP. */
   readonly address: string;
-  /** The value of the region label. */
-  readonly location: string;
+  /** The value of the region label. Without one, the kubelet leaves the Node's addresses to a cloud controller. */
+  readonly location: string | undefined;
   readonly isControlPlane: boolean;
   readonly podRange: string;
   readonly clusterDns?: string | undefined;
@@ -73,7 +73,7 @@ function kubeletFlags({ name, address, location, isControlPlane, folder }: NodeS
     `--kubeconfig=${folder}/kubelet.conf`,
     `--hostname-override=${name}`,
     `--node-ip=${address}`,
-    `--node-labels=topology.kubernetes.io/region=${location}`,
+    location ? `--node-labels=topology.kubernetes.io/region=${location}` : "--cloud-provider=external",
     ...(isControlPlane ? [`--register-with-taints=${CONTROL_PLANE}=:NoSchedule`] : []),
   ];
 }

@@ -19,5 +19,11 @@ export const AGENT_MANIFESTS: Readonly<Record<string, Rendering>> = Object.fromE
 export const MANIFESTS: Readonly<Record<string, Rendering>> = {
   ...AGENT_MANIFESTS,
   "deploy/clustermesh.yaml": { chart: "clustermesh", release: "clustermesh", namespace: "kilo-system" },
+  "deploy/meshmesh-podmonitor.yaml": {
+    chart: "meshmesh",
+    release: "meshmesh",
+    values: { "podMonitor.enabled": true },
+    only: "podmonitor.yaml",
+  },
   "deploy/webhook.yaml": { ...MESH, values: { "webhook.enabled": true }, only: "webhook.yaml" },
 };

@@ -29,7 +29,7 @@ describe("the charts' values", () => {
     ["meshmesh", "gossip.seeds", ["a:7946,b:7946"], /gossip\/seeds/],
     ["meshmesh", "gossip.port", 443, /gossip\/port/],
     ["meshmesh", "gossip.insecure", true, /gossip\.insecure/],
-    ["meshmesh", "gossip.advertiseAddress", "example.com", /advertiseAddress/],
+    ["meshmesh", "gossip.advertiseAddress", "https://example.com", /advertiseAddress/],
     ["meshmesh", "expireAfter", 72, /expireAfter/],
     ["meshmesh", "cilium.hostAliases", true, /cilium\/hostAliases/],
     ["meshmesh", "admission.allowList", [{ name: "a", key: "k" }], /admission\.mode/],

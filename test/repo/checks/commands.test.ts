@@ -42,8 +42,11 @@ describe("commands in the documentation", () => {
     );
     const withChart = own.filter(({ words }) => words.some((word) => word.startsWith("charts/")));
     assert.ok(withChart.length >= 5, "the scan is broken");
+    // A page may first write a values file of its own.
     const wrong = withChart.flatMap(({ page, words }) =>
-      unknownInHelm(words).map((unknown) => `${page}: ${unknown}`),
+      unknownInHelm(words)
+        .filter((unknown) => !read(page).includes(`> ${unknown}\n`))
+        .map((unknown) => `${page}: ${unknown}`),
     );
     assert.deepEqual(wrong, []);
   });

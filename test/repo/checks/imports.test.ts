@@ -6,7 +6,7 @@ import { filesBelow, importsOf, read, resolveImport, withoutComments } from "./s
 /** A module may import only modules of later rows. */
 const LAYERS = [
   ["cli"],
-  ["connectivity", "dashboard", "vpn"],
+  ["connectivity", "dashboard", "installation", "vpn"],
   ["inspection"],
   ["agent", "clustermesh", "meshmesh", "webhook", "migration", "lab"],
   ["api"],
@@ -29,6 +29,7 @@ const PURE_FOLDERS = [
   "clustermesh/services/plan",
   "clustermesh/status",
   "dashboard/forecast",
+  "installation/plan",
   "meshmesh/model",
   "meshmesh/records",
   "meshmesh/cilium/plan",

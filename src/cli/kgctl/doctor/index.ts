@@ -56,7 +56,7 @@ export const doctor = defineAction({
   },
 });
 
-function exitCode({ result, unchecked }: DoctorReport, failOn: Severity): number {
+export function exitCode({ result, unchecked }: DoctorReport, failOn: Severity): number {
   if (result === "error" || result === failOn) return EXIT.failed;
   return unchecked.length > 0 ? EXIT_INCOMPLETE : EXIT.ok;
 }

@@ -75,7 +75,7 @@ describe(`the image for ${OTHER.name}`, () => {
   });
 
   test("runs the CNI plugins", () => {
-    for (const plugin of ["bridge", "host-local", "loopback", "portmap"]) {
+    for (const plugin of ["bandwidth", "bridge", "host-local", "loopback", "portmap"]) {
       const { status, output } = run([`/opt/cni/bin/${plugin}`], { CNI_COMMAND: "VERSION" });
       assert.equal(status, 0, output);
       assert.match(output, /"supportedVersions":/);

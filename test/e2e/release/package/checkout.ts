@@ -1,8 +1,22 @@
-/** A copy of the working tree as a git repository, without dependencies or build products. */
+/** Makes a copy of the working tree, and the npm package from it. */
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync } from "node:fs";
+import { cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
+/** Leaves only the tarball and its installation in `work`, and returns the folder of the commands. */
+export function installTarball(work: string): string {
+  const source = join(work, "source");
+  const npm = (...args: string[]) =>
+    execFileSync("npm", args, { cwd: work, encoding: "utf8", stdio: "pipe" });
+  rmSync(work, { recursive: true, force: true });
+  copyCheckout(source);
+  const tarball = npm("pack", "--silent", source).trim();
+  rmSync(source, { recursive: true });
+  npm("install", "--global", `--prefix=${work}/prefix`, "--offline", "--ignore-scripts", join(work, tarball));
+  return join(work, "prefix/bin");
+}
+
+/** The copy is a git repository, without dependencies or build products. */
 export function copyCheckout(folder: string): void {
   const files = execFileSync("git", ["ls-files", "-z", "--cached", "--others", "--exclude-standard"], {
     encoding: "utf8",

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { copyCheckout } from "./checkout.ts";
+import { copyCheckout, installTarball } from "./checkout.ts";
 
 export function describeInstallation(kind: "tarball" | "git" | "git-without-compiler"): void {
   describe(`the npm package, installed from ${kind}`, () => {
@@ -27,17 +27,18 @@ export function describeInstallation(kind: "tarball" | "git" | "git-without-comp
     }
 
     before(() => {
-      const source = join(work, "source");
-      const install = ["install", "--global", "--prefer-offline", `--prefix=${work}/prefix`];
-      copyCheckout(source);
-      if (kind === "tarball") {
-        run("npm", ["pack", source]);
-        run("npm", [...install, "--offline", "--ignore-scripts", tarball]);
-      } else {
+      if (kind === "tarball") installTarball(work);
+      else {
+        const source = join(work, "source");
         const env = { npm_config_allow_git: "all", ...(!hasAddon && { CC: "no-such-compiler" }) };
-        run("npm", [...install, `git+file://${source}`], env);
+        copyCheckout(source);
+        run(
+          "npm",
+          ["install", "--global", "--prefer-offline", `--prefix=${work}/prefix`, `git+file://${source}`],
+          env,
+        );
+        rmSync(source, { recursive: true });
       }
-      rmSync(source, { recursive: true });
       mkdirSync(onlyNode.PATH);
       symlinkSync(process.execPath, join(onlyNode.PATH, "node"));
     });
@@ -71,6 +72,19 @@ export function describeInstallation(kind: "tarball" | "git" | "git-without-comp
           readFileSync(join(dist, "notices/kgctl-dashboard", library, "LICENSE"), "utf8"),
           /Copyright/,
         );
+    });
+
+    test("has the charts, and kgctl install says that it needs Helm", () => {
+      assert.match(readFileSync(join(installed, "charts/kilomesh/Chart.yaml"), "utf8"), /^name: kilomesh$/m);
+      assert.throws(
+        () =>
+          run(`${bin}/kgctl`, ["install", "--master=https://127.0.0.1:1"], {
+            ...onlyNode,
+            HOME: work,
+            KUBECONFIG: "",
+          }),
+        /cannot find helm in the PATH/,
+      );
     });
 
     test("kubectl finds the plugin", () => {
