@@ -23,7 +23,10 @@ export interface TunnelRequest {
   readonly addresses: readonly InterfaceAddress[];
   /** Further networks of the cluster, such as the Service range. */
   readonly extraPrefixes: readonly Prefix[];
-  /** What the cluster's names need. Unlike `extraPrefixes`, these avoid a leader behind NAT. */
+  /**
+   * The cluster's DNS servers and Service ranges, for `--dns`. Unlike `extraPrefixes`, they are routed through a
+   * leader that is not behind NAT, if there is one.
+   */
   readonly dnsPrefixes?: readonly Prefix[] | undefined;
   readonly direct: readonly DirectAddress[];
   /** The networks that this machine is attached to. */

@@ -91,7 +91,7 @@ export async function peerRequest(
   };
 }
 
-/** The cluster's DNS if the session wants it, and the networks that its names lead to. */
+/** With `--dns`: the cluster's DNS settings, and the prefixes to route for it, which are its servers and the Service ranges. */
 export async function readExtras({ dns: given }: Session, client: KubeClient, { input }: MeshSnapshot) {
   if (given === undefined) return { dns: undefined, dnsPrefixes: [] };
   const [dns, { services }] = await Promise.all([readClusterDns(client, given), readNetworks(client, input)]);

@@ -71,6 +71,7 @@ export function apiAddressOf(survey: Survey, distribution: Distribution): ApiAdd
   const isDirect = /^https:\/\/(?!localhost\b|127\.|0\.0\.0\.0|\[::1\])[^/]+\/?$/.test(survey.server);
   const candidates: readonly (Omit<ApiAddress, "server"> & { server: string | undefined })[] = [
     { server: local, source: `${distribution} serves it on every node` },
+    // Talos runs a load balancer for the API server on each node:
     // https://docs.siderolabs.com/kubernetes-guides/advanced-guides/kubeprism
     ...(distribution === "Talos" ? [{ server: "https://localhost:7445", source: "KubePrism" }] : []),
     ...KUBECONFIGS.map((kubeconfig) => ({

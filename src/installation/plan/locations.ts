@@ -9,7 +9,7 @@ export interface NodeAnnotation {
   readonly nodes: readonly string[];
 }
 
-/** Nodes get no location if all can share the default one, which new nodes join too. */
+/** Proposes no location if all nodes share one network. They then stay in the default location, as nodes that join later do. */
 export function proposeAnnotations(all: readonly SurveyedNode[], topologyLabel: string): NodeAnnotation[] {
   const nodes = all.filter((node) => !awaitsCloud(node));
   const given = ({ metadata: { annotations, labels } }: SurveyedNode) =>
