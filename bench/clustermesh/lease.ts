@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LEASE } from "../../src/clustermesh/index.ts";
+import { HUB_USER } from "../../src/lab/control-plane/rbac.ts";
 import { HUB } from "../../test/integration/clustermesh/start-joined.ts";
 import type { JoinedMesh } from "./joined-mesh.ts";
 
@@ -45,7 +46,7 @@ async function startReplica(mesh: JoinedMesh, number: number) {
   const hub = mesh.lab.cluster(HUB);
   const host = hub.controlPlaneHost;
   if (host === undefined) throw new Error("the hub has no API server");
-  const kubeconfig = mesh.lab.state.write("replica.conf", hub.controlPlane.kubeconfigOf("clustermesh"));
+  const kubeconfig = mesh.lab.state.write("replica.conf", hub.controlPlane.kubeconfigOf(HUB_USER.name));
   const ports = ["--metrics-bind-address=0", "--health-probe-bind-address=0"];
   const command = [join(process.cwd(), "bin/kg"), "clustermesh", `--kubeconfig=${kubeconfig}`, ...ports];
   return host.startDaemon(`replica-${number}`, command, { POD_NAMESPACE: NAMESPACE });

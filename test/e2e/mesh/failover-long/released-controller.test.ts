@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { HUB_USER } from "../../../../src/lab/control-plane/rbac.ts";
 import { readFailoverStatus } from "../../../../src/lab/index.ts";
 import { PEER_ANNOTATIONS } from "../../../../src/mesh/index.ts";
 import { release } from "../../release/compatibility/released.ts";
@@ -30,7 +31,7 @@ describe("a cordoned gateway of a joined cluster", () => {
   test("serves the other cluster again after a rollback of the controller, which removes what was added", async (t) => {
     const kubeconfig = pair.lab.state.write(
       "released.conf",
-      pair.joined.hub.controlPlane.kubeconfigOf("clustermesh"),
+      pair.joined.hub.controlPlane.kubeconfigOf(HUB_USER.name),
     );
     const disruption = await pair.measure(async () => {
       await pair.joined.controller.stop();
