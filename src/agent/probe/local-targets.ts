@@ -20,7 +20,7 @@ export interface Context {
 export interface HopTargets {
   readonly family: Family;
   readonly gateway: Address;
-  /** A plain probe of the node's internal IP. */
+  /** A plain probe of the node's internal IP. If this host lacks that family, it is the `carrier`. */
   readonly direct: ProbeTarget;
   /** One that travels like a pod's packet, if that is possible. */
   readonly carrier?: ProbeTarget | undefined;
@@ -42,7 +42,7 @@ export function hopTargets(context: Context, node: Member): HopTargets[] {
       }),
     );
   const [first] = directs;
-  if (first === undefined) return [];
+  if (first === undefined) return hopsWithoutCommonFamily(context, node);
   const families = new Set([first.address.family, ...node.podCIDRs.map(({ family }) => family)]);
   return [...families].flatMap((family): HopTargets[] => {
     const pods = node.podCIDRs.find((prefix) => prefix.family === family);
@@ -51,6 +51,17 @@ export function hopTargets(context: Context, node: Member): HopTargets[] {
     const gateway = (carrier && route?.gateway) ?? first.address;
     const direct = directs.find(({ address }) => address.text === gateway.text) ?? first;
     return carrier || family === first.address.family ? [{ family, gateway, direct, carrier }] : [];
+  });
+}
+
+/** This host cannot send to the node's internal IP, but the packets of their pods may still pass. */
+function hopsWithoutCommonFamily(context: Context, node: Member): HopTargets[] {
+  return node.podCIDRs.flatMap((pods) => {
+    const route = routeTo(context.plan, pods);
+    const carrier = route && likePods(context, node, route);
+    return carrier && route.gateway
+      ? { family: pods.family, gateway: route.gateway, direct: carrier, carrier }
+      : [];
   });
 }
 

@@ -97,6 +97,20 @@ describe("probeTargets", () => {
     ]);
   });
 
+  it("checks a neighbour whose internal IP has another family by its pods' gateway", () => {
+    const version = versionWithLevel("test");
+    const nodes = twoLocations({
+      a1: { version, internalIP: "fd00:1::1/64" },
+      a2: { version },
+      b1: { version },
+    });
+    const { hops } = choose("a2", { nodes }, ["10.0.1.2", "10.244.1.1"]);
+    assert.deepEqual(
+      hops.map(({ gateway, carrier }) => [gateway.text, carrier?.address.text]),
+      [["fd00:1::1", "10.244.0.1"]],
+    );
+  });
+
   it("keeps the probes of a neighbour's internal IP from the default route", () => {
     const routes = (sketch: InputSketch) =>
       choose("a2", sketch, ["10.0.1.2", "10.244.1.1"])

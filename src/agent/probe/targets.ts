@@ -94,7 +94,9 @@ export function probeTargets(plan: Plan, host: ProbingHost): ProbeTargets {
     targets: [
       ...outward.flatMap(([first]) => first ?? []),
       ...hops.flatMap(([first]) =>
-        first ? [first.direct, ...(first.carrier?.source ? [first.carrier] : [])] : [],
+        first?.direct.path === "direct"
+          ? [first.direct, ...(first.carrier?.source ? [first.carrier] : [])]
+          : [],
       ),
     ],
     hops: hops.flat(),
