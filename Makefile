@@ -5,6 +5,7 @@
 ##   SEED=N              fuzz: repeat the run with this seed
 ##   ONCE=1              demos: run the checks, then exit
 ##   FAILOVER=1          demo: unplug a gateway and print the outage
+##   RELAY=1             demo: block a direct path and show its relay
 ##   WIREGUARD=userspace demos: use wireguard-go even if the kernel has WireGuard
 ##   API=real            demos, bench: use kube-apiserver and etcd
 ##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, agent, gateways, clustermesh, services, meshmesh, cluster, dashboard, all)
@@ -79,7 +80,7 @@ test-kernel: install build ## Test the drivers and the demo on kernel WireGuard 
 .PHONY: demo
 demo: install build ## Run a mesh on this machine (root)
 	$(if $(filter real,$(API)),scripts/kubernetes.sh >/dev/null)
-	bin/lab demo $(if $(ONCE),--once) $(if $(FAILOVER),--failover) $(if $(WIREGUARD),--wireguard=$(WIREGUARD)) $(if $(API),--api=$(API))
+	bin/lab demo $(if $(ONCE),--once) $(if $(FAILOVER),--failover) $(if $(RELAY),--relay) $(if $(WIREGUARD),--wireguard=$(WIREGUARD)) $(if $(API),--api=$(API))
 
 .PHONY: demo-clusters
 demo-clusters: install build ## Join three clusters with a ClusterMesh, then remove one (root)

@@ -56,6 +56,9 @@ mesh:
   # Block a location's `allowed-location-ips` while no live node serves them. If false, traffic to them then
   # follows the hosts' other routes, unencrypted.
   blockLocationIPs: true
+  # Connect two locations through a third if they have no direct path. The traffic stays encrypted end to end,
+  # but counts towards the relay's bandwidth.
+  relay: true
   # Name of the WireGuard interface.
   interface: kilo0
 

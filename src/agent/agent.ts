@@ -277,6 +277,8 @@ export class Agent {
       version: this.#deps.version,
       level: this.#options.failover ? AGENT_LEVEL : FAILOVER_LEVEL - 1,
       offersPause: !this.#options.checkIns,
+      // Any number announces support. The plan fills in the real one.
+      relayedLeaders: this.#options.relay ? 0 : undefined,
       vouches: this.#vouches ?? agentInfoOf(localNode).vouches,
       hasWireGuardFailure: !wasEligible,
     };

@@ -40,6 +40,8 @@ export interface AgentOptions {
   readonly probePaths: boolean;
   /** If false, the agent stops checking in while no other agent and no ClusterMesh controller needs that. */
   readonly checkIns: boolean;
+  /** Whether to announce support for relays. One agent without it turns them off for the mesh. */
+  readonly relay: boolean;
   /** Whether to announce support for gateway failover. One agent without it turns it off for the mesh. */
   readonly failover: boolean;
   /** The UDP port of failover messages. It must be the same on all agents. */

@@ -14,7 +14,7 @@ import {
   LinkRoles,
   loadOrCreateKey,
 } from "../linux/index.ts";
-import { overlayOf } from "../mesh/index.ts";
+import { overlayOf, relayBlocks } from "../mesh/index.ts";
 import { every, type Resources, stopSignal, systemClock, withResources } from "../runtime/index.ts";
 import { createLogger, type Logger, parseListen } from "../telemetry/index.ts";
 import { Agent } from "./agent.ts";
@@ -38,6 +38,8 @@ import { MtuMonitor } from "./probe/mtu-monitor.ts";
 import { PathMonitor } from "./probe/path-monitor.ts";
 import { ownPodCandidates, podTargets } from "./probe/pod-targets.ts";
 import { ProbeRounds } from "./probe/rounds.ts";
+import { DirectProber } from "./relay/direct-prober.ts";
+import { RelayMonitor } from "./relay/monitor.ts";
 import { graphPage } from "./status/graph.ts";
 import { LiveReader } from "./status/live.ts";
 import { statusLogger } from "./status/log.ts";
@@ -85,6 +87,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   const metrics = createAgentMetrics();
   let agent: Agent | undefined;
   let failover: FailoverRunner | undefined;
+  let relays: RelayMonitor | undefined;
   const kubernetes = connectKubernetes(options, log.component("kube"), {
     onNode: (change) => {
       failover?.handleNodeEvent(change);
@@ -119,7 +122,15 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   const prober = createProber(proberOptions);
   // With a budget of their own, MTU searches and echoes to stale nodes cannot delay the probes that decide a failover.
   const backgroundProber = createProber(proberOptions);
-  const tunnels = new TunnelMonitor({ host, device, metrics, clock, log });
+  const tunnels = new TunnelMonitor({
+    host,
+    device,
+    relayBlocks: relayBlocks(options.mesh.subnet),
+    onPoll: () => relays?.update(),
+    metrics,
+    clock,
+    log,
+  });
   const mtus = new MtuMonitor(options, {
     plan: () => agent?.planSummary,
     prober: backgroundProber,
@@ -138,6 +149,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
       prober,
       tunnels,
       onPeers: (peers) => mtus.handlePeers(peers),
+      onSilence: (publicKey) => relays?.suspect(publicKey),
       metrics,
       log: log.component("paths"),
       clock,
@@ -280,6 +292,17 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     },
     resources,
   );
+  const relayDependencies = { clock, log: log.component("relay") };
+  relays = new RelayMonitor({
+    ...relayDependencies,
+    topology: () => agent.topology,
+    tunnels,
+    prober: backgroundProber,
+    direct: new DirectProber({ privateKey, publicKey }, relayDependencies),
+    port,
+    metrics,
+  });
+  resources.push(() => relays.stop());
   resources.push(
     startVoucher({
       hostname,

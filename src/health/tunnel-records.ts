@@ -58,18 +58,24 @@ const ONE_WAY_MS = 15_000;
  * Returns the records after a reading. Those of known peers are updated in place, because a device may have
  * thousands of peers and be read every few seconds.
  * @param unixSeconds the wall clock, for the age of handshakes
+ * @param isRelay whether an endpoint is a relay address
  */
 export function recordReading(
   known: TunnelRecords,
   peers: readonly PeerStatus[],
   now: number,
   unixSeconds: number,
+  isRelay: (endpoint: SocketEndpoint) => boolean = () => false,
 ): TunnelRecords {
   const records = new Map<PublicKey, TunnelRecord>();
   for (const peer of peers) {
     const before = known.get(peer.publicKey);
     const tunnel = before instanceof Tunnel ? before : new Tunnel(peer.publicKey);
+    const { heardFrom } = tunnel;
     tunnel.update(peer, now, unixSeconds);
+    // After an upgrade, the device may have a relay address before it has that relay's block again.
+    if (tunnel.heardFrom !== heardFrom || !tunnel.isRelayed)
+      tunnel.isRelayed = tunnel.heardFrom !== undefined && isRelay(tunnel.heardFrom);
     records.set(tunnel.publicKey, tunnel);
   }
   return records;
@@ -85,6 +91,8 @@ class Tunnel {
   endpoint: SocketEndpoint | undefined;
   /** Where the last authenticated packet came from. */
   heardFrom: SocketEndpoint | undefined;
+  /** Whether that is a relay address, which says nothing about where the peer is. */
+  isRelayed = false;
   /** When that packet arrived. */
   heardAt = NEVER;
   /** When a packet last arrived within a session. */

@@ -30,7 +30,7 @@ export { detectWireguard } from "./preflight.ts";
 export type { Capture } from "./probes/capture.ts";
 export { fingerprint, waitUntilConverged } from "./probes/convergence.ts";
 export { type Disruption, measureDisruption, waitForTraffic } from "./probes/disruption.ts";
-export { observeLeader, readFailoverStatus, waitForStandby } from "./probes/failover.ts";
+export { observeLeader, readFailoverStatus, readRelays, waitForStandby } from "./probes/failover.ts";
 export {
   allPairs,
   type CheckedPath,

@@ -203,6 +203,8 @@ export interface Firewall {
    * these packets, because kube-proxy drops packets that belong to no known connection.
    */
   readonly seesHalves?: true | undefined;
+  /** WireGuard's port, while a tunnel is relayed. The agent then probes the direct paths from that port. */
+  readonly probesFromPort?: number | undefined;
   /**
    * The link that leads to `remote_internal`, for `kg plan` to print. Undefined if the node is excluded. No rule
    * depends on it, because on a follower that link often carries the default route too.

@@ -60,6 +60,7 @@ export * from "./facts/vouching.ts";
 export * from "./graph/formats.ts";
 export { defaultLayout, maxLinks, meshGraph } from "./graph/model.ts";
 export * from "./group-by.ts";
+export { hashText } from "./hash.ts";
 export * from "./host-changes.ts";
 export * from "./host-state.ts";
 export * from "./kilo-compatibility.ts";
@@ -84,6 +85,7 @@ export type { ForwardedPacket } from "./plan/forwarded.ts";
 export { autoMtu, configuredMtu, innerMtu, MIN_MTU, PADDING, routeMtu } from "./plan/mtu.ts";
 export { peerRouteProblems } from "./plan/peer-routes.ts";
 export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
+export { relayedLeaders } from "./plan/relays.ts";
 export type { StaleNode } from "./plan/stale-nodes.ts";
 export {
   sharesVxlanTrial,
@@ -99,11 +101,14 @@ export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-cand
 export * from "./topology/gateways.ts";
 export { type SegmentWithLeader, segmentLeaders } from "./topology/leader.ts";
 export { compareBytes } from "./topology/order.ts";
+export { isRelayAddress, relayBlocks, relayPaths } from "./topology/relays.ts";
 export { servesPeer, servingGateway } from "./topology/serving.ts";
 export {
   hasTunnels,
   ownGateway,
+  type RemoteEnd,
   remoteEnds,
+  remoteEndsByKey,
   remoteSegments,
   type Segment,
   standbyTunnels,

@@ -20,7 +20,7 @@ export const OVERLAY_TABLE = 1108;
 /** The one route that sends a gateway's packets from its probe address into its own tunnels. */
 export const PROBE_TABLE = 1109;
 
-/** Routes that apply only to WireGuard's own packets, to and from standbys. */
+/** Routes that apply only to WireGuard's own packets, to and from standbys and relayed gateways. */
 export const UNDERLAY_TABLE = 1110;
 
 /**
@@ -54,6 +54,9 @@ export const VPN_KINDS: readonly string[] = ["wireguard", "tun", "xfrm", "vti", 
 
 /** The registered port of VXLAN-GPE. */
 export const VXLAN_PORT = 4790;
+
+/** Where an agent receives probes of direct paths. It is never on the wire: nftables swaps it with WireGuard's port. */
+export const DIRECT_PROBE_PORT = 1109;
 
 /** fe80::6b67:0:0/96, with "kg" in ASCII. A node's link-local next hop ends in its IPv4 internal IP. */
 export const LINK_LOCAL_PREFIX = 0xfe80_0000_0000_0000_0000_6b67_0000_0000n;

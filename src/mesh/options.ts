@@ -149,9 +149,11 @@ export interface HostLink {
 export interface EndpointProgress {
   /** The leader's resolved endpoint annotation in the previous plan. If it changes, the progress is void. */
   readonly announced: SocketEndpoint | undefined;
-  /** Where the last authenticated packet came from. */
+  /** Where the last authenticated packet that took a direct path came from. */
   readonly answered: SocketEndpoint | undefined;
-  /** Whether that packet arrived within the lifetime of a session. */
+  /** The relay address that the tunnel uses instead of its candidates. */
+  readonly relay?: SocketEndpoint | undefined;
+  /** Whether a packet has arrived within the lifetime of a session. */
   readonly isRecent: boolean;
   /** Whether the tunnel is waiting for an answer, because it is new or has stopped working. */
   readonly isSearching: boolean;

@@ -7,4 +7,5 @@ export * from "./failover-status.ts";
 export * from "./live-status.ts";
 export * from "./probe-report.ts";
 export * from "./problems.ts";
+export * from "./relayed-tunnels.ts";
 export { areBothBehindNat } from "./tunnel-loss.ts";

@@ -86,14 +86,24 @@ export interface TunnelOwner {
   readonly name: string;
 }
 
+export interface RelayStatus {
+  /** The name of the relay's Node. */
+  readonly via: string;
+  readonly cause: "both-behind-nat" | "direct-path-fails";
+  /** How to get a direct path. */
+  readonly fix: string;
+}
+
 export interface TunnelStatus {
   readonly publicKey: string;
   /** Absent for a peer that is not in the last applied plan, such as one that was added by hand. */
   readonly owner?: TunnelOwner | undefined;
   /** Where the device sends to, as `host:port`. */
   readonly endpoint?: string | undefined;
-  /** The endpoints that this node tries, in order. Absent for a Peer, and if there is only one. */
+  /** The direct endpoints that this node tries, in order. Absent for a Peer, and if it uses the only one. */
   readonly candidates?: readonly string[] | undefined;
+  /** Present while `endpoint` is a relay address. */
+  readonly relay?: RelayStatus | undefined;
   /** Unix seconds, as `wg show` reports it; 0 if there was none. An idle tunnel does not renew it. */
   readonly latestHandshake: number;
   /** The counters include handshake messages, and restart when the agent recreates the peer to retry one. */

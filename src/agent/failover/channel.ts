@@ -14,18 +14,10 @@
  * accepts a message only with that token and a rising counter. A sender that lacks the token, because either side
  * has restarted, gets a challenge that carries it, and sends its message again.
  */
-import {
-  createHmac,
-  createPrivateKey,
-  createPublicKey,
-  diffieHellman,
-  hkdfSync,
-  type KeyObject,
-  randomBytes,
-  timingSafeEqual,
-} from "node:crypto";
+import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { MESSAGE_TYPES, type Message } from "../../health/index.ts";
-import type { PublicKey, SecretKey } from "../../wireguard/index.ts";
+import type { PublicKey } from "../../wireguard/index.ts";
+import { type KeyPair, pairKeys } from "../wireguard/pair-keys.ts";
 import type { Contact } from "./view.ts";
 
 const VERSION = 1;
@@ -48,7 +40,6 @@ const COUNTER_BYTES = 6;
 const MAC_BYTES = 16;
 const MAX_NAME_BYTES = 253;
 
-/** Separates these keys from any other use of the same shared secret. */
 const KEY_LABEL = "kilomesh failover v1";
 
 /** Limits the answers to replayed messages. */
@@ -65,15 +56,13 @@ export type Received =
   /** A step of the token exchange, with the datagram to send back if there is one. */
   | { readonly from: Contact; readonly reply: Buffer | undefined };
 
-export interface Identity {
+export interface Identity extends KeyPair {
   readonly name: string;
-  readonly privateKey: SecretKey;
-  readonly publicKey: PublicKey;
 }
 
 interface Session {
   readonly publicKey: PublicKey;
-  /** Base64, which is smaller on the heap than a buffer. Undefined if the contact's key is of low order. */
+  /** See `pairKeys`. */
   readonly key: string | undefined;
   readonly token: bigint;
   remoteToken: bigint;
@@ -85,13 +74,14 @@ interface Session {
 
 export class Channel {
   readonly #self: Identity;
-  #privateKey: KeyObject | undefined;
+  readonly #deriveKey: ReturnType<typeof pairKeys>;
   #contacts: ReadonlyMap<string, Contact> = new Map();
   /** Created on first use, and only for contacts. */
   readonly #sessions = new Map<string, Session>();
 
   constructor(self: Identity) {
     this.#self = self;
+    this.#deriveKey = pairKeys(self, KEY_LABEL);
   }
 
   setContacts(contacts: ReadonlyMap<string, Contact>): void {
@@ -195,32 +185,9 @@ export class Channel {
     }
     return session;
   }
-
-  #deriveKey(remote: PublicKey): string | undefined {
-    const { privateKey, publicKey } = this.#self;
-    // OpenSSL imports a JWK several times faster than DER.
-    const jwk = (key: PublicKey) => ({ kty: "OKP", crv: "X25519", x: toBase64Url(key) });
-    this.#privateKey ??= createPrivateKey({
-      key: { ...jwk(publicKey), d: toBase64Url(privateKey.revealText()) },
-      format: "jwk",
-    });
-    try {
-      const remoteKey = createPublicKey({ key: jwk(remote), format: "jwk" });
-      const secret = diffieHellman({ privateKey: this.#privateKey, publicKey: remoteKey });
-      const salt = [publicKey, remote].sort().join("");
-      return Buffer.from(hkdfSync("sha256", secret, salt, KEY_LABEL, 32)).toString("base64");
-    } catch {
-      // OpenSSL refuses a key that makes the shared secret zero.
-      return undefined;
-    }
-  }
 }
 
 function mac(key: string, recipient: string, content: Buffer): Buffer {
   const hmac = createHmac("sha256", Buffer.from(key, "base64"));
   return hmac.update(`${recipient}\0`).update(content).digest().subarray(0, MAC_BYTES);
-}
-
-function toBase64Url(base64: string): string {
-  return Buffer.from(base64, "base64").toString("base64url");
 }

@@ -6,7 +6,7 @@
 import { setMaxListeners } from "node:events";
 import type { Address } from "../../ip/index.ts";
 import type { HostDriver, Prober } from "../../linux/index.ts";
-import { configuredMtu, innerMtu, type Route, routeMtu } from "../../mesh/index.ts";
+import { configuredMtu, innerMtu, isRelayAddress, type Route, routeMtu } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
 import type { PeerStatus, PublicKey } from "../../wireguard/index.ts";
@@ -90,7 +90,10 @@ export class MtuMonitor {
     const endpoint = peer.endpoint?.address;
     if (linkMtu === undefined || port === undefined || endpoint === undefined) return undefined;
     const isAuto = this.#options.mtu === "auto";
-    const configured = isAuto ? configuredMtu(host.pathMtus([endpoint])[0], endpoint, linkMtu) : linkMtu;
+    const direct = () => (isAuto ? configuredMtu(host.pathMtus([endpoint])[0], endpoint, linkMtu) : linkMtu);
+    const configured = isRelayAddress(topology.relays, endpoint)
+      ? innerMtu(linkMtu, endpoint.family, linkMtu)
+      : direct();
     const allowed = () => Math.min(configured, this.#learned(plan, endpoint, port, linkMtu));
     const largest = allowed();
 

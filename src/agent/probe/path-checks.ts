@@ -1,6 +1,7 @@
 /** Decides what the continuous checks probe in each round, and which paths are broken. Pure. */
 import { NEVER, PathTracker, ROUND_MS, type TunnelRecords } from "../../health/index.ts";
 import { type Family, isPublic } from "../../ip/index.ts";
+import { isRelayAddress } from "../../mesh/index.ts";
 import {
   areBothBehindNat,
   type BrokenPath,
@@ -157,8 +158,12 @@ export class PathChecks {
     const node = nodes.get(key);
     const to = { kind: node === undefined ? "Peer" : "Node", name: node ?? peers.get(key) ?? "" } as const;
     const record = this.#records.get(key);
-    const endpoint = record?.endpoint && formatEndpoint(record.endpoint);
     const remote = topology.segments.find(({ leader }) => leader.name === node);
+    // No firewall rule is wanted for a relay address.
+    const isRelayed =
+      record?.endpoint !== undefined && isRelayAddress(topology.relays, record.endpoint.address);
+    const direct = isRelayed ? remote?.candidates[0]?.endpoint : record?.endpoint;
+    const endpoint = direct && formatEndpoint(direct);
     const members = [topology.own, remote].flatMap(
       (segment) => segment?.members.filter((each) => each !== segment.leader) ?? [],
     );

@@ -5,7 +5,7 @@ import { NO_MESH_ROUTE, type PathProber } from "../../linux/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import { PATH_KINDS, type PathStatus } from "../../status/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
-import type { PeerStatus } from "../../wireguard/index.ts";
+import type { PeerStatus, PublicKey } from "../../wireguard/index.ts";
 import type { AgentMetrics } from "../status/metrics.ts";
 import type { TunnelMonitor } from "../wireguard/tunnel-monitor.ts";
 import { echoRequest } from "./addressing.ts";
@@ -13,6 +13,9 @@ import { type Check, type CheckedPlan, type CheckResult, type KeyedPath, PathChe
 
 /** Linux gives up on a neighbour after 3 s. Both timeouts together fit in one round. */
 const ECHO_TIMEOUT_MS = 3_500;
+
+/** Longer than the round trip of nearly any path. */
+const OVERDUE_MS = 1_000;
 
 /** Ends before the first retransmission, whose route would not be checked. */
 const CONNECT_TIMEOUT_MS = 950;
@@ -26,6 +29,8 @@ export interface PathMonitorDependencies {
   readonly tunnels: Pick<TunnelMonitor, "read" | "records">;
   /** Receives the peers of each reading, so that MTU discovery needs none of its own. */
   readonly onPeers?: ((peers: readonly PeerStatus[]) => void) | undefined;
+  /** Called long before a path counts as broken, with the key of a tunnel whose probe is overdue. */
+  readonly onSilence?: ((publicKey: PublicKey) => void) | undefined;
   readonly metrics: Pick<AgentMetrics, "brokenPaths">;
   readonly log: Logger;
   readonly clock: Clock;
@@ -98,7 +103,19 @@ export class PathMonitor {
     this.#publish(checks);
     if (!canProbe) return;
     const due = checks.due(start);
-    await Promise.all(due.map(async (check) => checks.record(check, await this.#probe(check), start)));
+    const silent = new Set(
+      plan.topology.relays ? due.filter(({ probe, isPeer }) => probe.path === "tunnel" && !isPeer) : [],
+    );
+    const cancel = this.#deps.clock.after(OVERDUE_MS, () => {
+      for (const { key } of silent) this.#deps.onSilence?.(key as PublicKey);
+    });
+    await Promise.all(
+      due.map(async (check) => {
+        const result = await this.#probe(check);
+        if (result.outcome !== "lost") silent.delete(check);
+        checks.record(check, result, start);
+      }),
+    ).finally(cancel);
     if (this.#listed.length > 0) this.#publish(checks);
   }
 

@@ -46,6 +46,7 @@ function setUp(nodes = new Map([[key(1), "b1"]]), peers = new Map([[key(2), "lap
   const reader = new LiveReader({ mesh: meshOptions(), interface: "kilo0" } as AgentOptions, {
     tunnels: {
       read: () => monitor.read(),
+      progress: new Map(),
       unresponsive: new Set([key(1)]),
       candidatesOf: (publicKey) =>
         (publicKey === key(1) ? [1, 2] : [3]).map((n) => ({ endpoint: endpointAt(n), source: "annotation" })),

@@ -1,15 +1,18 @@
 /** Reads what changes between reconciles, when `/status` or `/metrics` asks for it. Nothing runs otherwise. */
-import { type Address, isPublic } from "../../ip/index.ts";
+import { type Address, containsAddress, isPublic } from "../../ip/index.ts";
 import type { DeviceDriver } from "../../linux/index.ts";
+import { remoteEndsByKey, type Topology } from "../../mesh/index.ts";
 import { type Clock, errorMessage } from "../../runtime/index.ts";
-import type {
-  ApiStatus,
-  FailoverStatus,
-  ForwardingStatus,
-  LiveStatus,
-  PathStatus,
-  TunnelOwner,
-  TunnelStatus,
+import {
+  type ApiStatus,
+  explainRelay,
+  type FailoverStatus,
+  type ForwardingStatus,
+  type LiveStatus,
+  type PathStatus,
+  type RelayStatus,
+  type TunnelOwner,
+  type TunnelStatus,
 } from "../../status/index.ts";
 import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
@@ -18,7 +21,7 @@ import { type AgentMetrics, setTunnelMetrics, TUNNEL_METRIC_PREFIX } from "./met
 import { isNodeOrPod, type PlanSummary } from "./plan-summary.ts";
 
 export interface LiveDependencies {
-  readonly tunnels: Pick<TunnelMonitor, "read" | "unresponsive" | "candidatesOf">;
+  readonly tunnels: Pick<TunnelMonitor, "read" | "unresponsive" | "candidatesOf" | "progress">;
   readonly wireguard: DeviceDriver["kind"];
   readonly plan: () => PlanSummary | undefined;
   readonly api: () => ApiStatus;
@@ -141,11 +144,14 @@ function tunnelStatus(
 ): TunnelStatus {
   const { publicKey, endpoint, latestHandshake, receivedBytes, sentBytes, persistentKeepalive } = peer;
   const candidates = tunnels.candidatesOf(publicKey).map((each) => formatEndpoint(each.endpoint));
+  const relay =
+    plan && endpoint && relayStatus(publicKey, endpoint.address, plan.topology, candidates, tunnels);
   return {
     publicKey,
     owner: plan && ownerOf(publicKey, plan),
     endpoint: endpoint && formatEndpoint(endpoint),
-    candidates: candidates.length > 1 ? candidates : undefined,
+    candidates: candidates.length > (relay ? 0 : 1) ? candidates : undefined,
+    ...(relay && { relay }),
     latestHandshake,
     receivedBytes,
     sentBytes,
@@ -153,6 +159,25 @@ function tunnelStatus(
     inboundOnly: plan?.inboundOnly.has(publicKey) ?? false,
     unresponsive: tunnels.unresponsive.has(publicKey),
   };
+}
+
+function relayStatus(
+  publicKey: PublicKey,
+  address: Address,
+  topology: Topology,
+  candidates: readonly string[],
+  { progress }: LiveDependencies["tunnels"],
+): RelayStatus | undefined {
+  const via = topology.relays?.usable.find(({ block }) => containsAddress(block, address))?.name;
+  const end = via === undefined ? undefined : remoteEndsByKey(topology).get(publicKey);
+  if (via === undefined || end === undefined) return undefined;
+  const answered = progress.get(publicKey)?.answered;
+  return explainRelay(via, [topology.ownNode, end.node], candidates, {
+    isTranslated: end.candidates.some(
+      ({ source, endpoint }) => source === "discovered" && isPublic(endpoint.address),
+    ),
+    hasWorkedPrivately: answered !== undefined && !isPublic(answered.address),
+  });
 }
 
 function ownerOf(publicKey: PublicKey, { nodes, peers, standby }: PlanSummary): TunnelOwner | undefined {

@@ -85,6 +85,11 @@ export function createAgentMetrics() {
       name: "kilomesh_endpoint_attempts_total",
       help: "Endpoint candidates that were tried. It keeps growing while a tunnel has no working endpoint.",
     }),
+    relayedTunnels: registry.gauge({
+      name: "kilomesh_relayed_tunnels",
+      help: "Tunnels of this node that run through a relay, by the relay's name. Includes those that wait for a failover.",
+      labels: ["relay"],
+    }),
     brokenPaths: registry.gauge({
       name: "kilomesh_broken_paths",
       help: "Paths from this node that have not answered for 20 s, by kind: tunnel, next-hop or forwarded.",

@@ -233,6 +233,7 @@ export class AgentHarness {
       device: {
         renew: async (keys) => this.#recordRetry(keys),
         announce: async (keys) => this.announced.push([...keys]),
+        move: async () => {},
       },
       metrics: this.metrics,
       clock: mockedClock,
@@ -343,6 +344,7 @@ export const DEFAULTS: AgentOptions = {
   cniBandwidth: false,
   probePaths: true,
   checkIns: true,
+  relay: false,
   failover: true,
   failoverPort: 1108,
   failoverTimeoutMs: 500,

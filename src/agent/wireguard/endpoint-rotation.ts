@@ -1,7 +1,7 @@
 /**
  * Finds out which endpoint of one remote gateway works. The planner orders the candidates and configures the
  * first that is not skipped. This state machine watches the tunnel's record, and skips a candidate that does
- * not answer in time. Pure. Times are monotonic milliseconds.
+ * not answer in time. While a relay answers, no candidate is tried. Pure. Times are monotonic milliseconds.
  */
 import { NEVER, type TunnelRecord } from "../../health/index.ts";
 import { isPublic } from "../../ip/index.ts";
@@ -28,6 +28,7 @@ const NOTHING: ReadonlySet<string> = new Set();
 export class EndpointRotation implements EndpointProgress {
   announced: SocketEndpoint | undefined;
   answered: SocketEndpoint | undefined;
+  relay: SocketEndpoint | undefined;
   isRecent = false;
   isSearching = true;
   skipped = NOTHING;
@@ -47,12 +48,12 @@ export class EndpointRotation implements EndpointProgress {
 
   /** Takes over a peer that an earlier agent configured. */
   static adopt(record: TunnelRecord): EndpointRotation {
-    const { session, heardFrom, heardAt, readAt } = record;
+    const { session, heardFrom, heardAt, readAt, isRelayed } = record;
     const rotation = new EndpointRotation();
     rotation.#hasSession = session === "current";
     rotation.#observedAt = readAt;
     if (session === "none" || heardFrom === undefined) return rotation;
-    rotation.#recordAnswer(heardFrom, heardAt);
+    rotation.#recordAnswer(heardFrom, heardAt, isRelayed);
     rotation.isRecent = session === "current";
     // The tunnel may be idle, or that agent may have been trying this endpoint.
     rotation.#needsCheck = session === "expired";
@@ -60,18 +61,29 @@ export class EndpointRotation implements EndpointProgress {
   }
 
   /** Returns whether the plan may change. */
-  observe({ session, heardFrom, heardAt, missedAt, readAt: now }: TunnelRecord): boolean {
-    const { answered, isSearching, skipped } = this;
-    if (heardAt > this.#observedAt && heardFrom !== undefined) this.#recordAnswer(heardFrom, heardAt);
+  observe({ session, heardFrom, heardAt, missedAt, readAt: now, isRelayed }: TunnelRecord): boolean {
+    const { answered, relay, isSearching, skipped } = this;
+    if (heardAt > this.#observedAt && heardFrom !== undefined)
+      this.#recordAnswer(heardFrom, heardAt, isRelayed);
     if (missedAt > Math.max(heardAt, this.#observedAt)) this.#deadline ??= now + UNANSWERED_MS;
     this.#hasSession = session === "current";
     this.#observedAt = now;
     this.isRecent = now - this.#answeredAt < SESSION_SECONDS * 1000;
     if (this.#deadline !== undefined && now >= this.#deadline) this.#advance(now);
 
+    if (relay !== this.relay) return true;
     const hasMoved = answered !== this.answered && !sameEndpoint(this.answered, this.#planned);
     const hasInternal = this.candidates.some(({ source }) => source !== "annotation");
     return hasMoved || skipped !== this.skipped || (isSearching !== this.isSearching && hasInternal);
+  }
+
+  /** The tunnel has been moved to this relay address. If it does not answer there, the candidates get their turn again. */
+  useRelay(endpoint: SocketEndpoint, now: number): void {
+    this.#restart();
+    this.relay = endpoint;
+    this.isSearching = true;
+    this.#observedAt = now;
+    this.#deadline = now + UNANSWERED_MS;
   }
 
   /** Returns whether a packet must be sent, because an idle tunnel would not try the endpoint. */
@@ -126,8 +138,10 @@ export class EndpointRotation implements EndpointProgress {
     return this.#rounds > 0;
   }
 
-  #recordAnswer(endpoint: SocketEndpoint, at: number): void {
-    if (!sameEndpoint(endpoint, this.answered)) this.answered = endpoint;
+  #recordAnswer(endpoint: SocketEndpoint, at: number, isRelayed: boolean): void {
+    if (!isRelayed && !sameEndpoint(endpoint, this.answered)) this.answered = endpoint;
+    if (!isRelayed) this.relay = undefined;
+    else if (!sameEndpoint(endpoint, this.relay)) this.relay = endpoint;
     this.#answeredAt = at;
     this.isSearching = false;
     this.#restart();
@@ -145,6 +159,11 @@ export class EndpointRotation implements EndpointProgress {
   #advance(now: number): void {
     this.isSearching = true;
     this.#deadline = undefined;
+    if (this.relay !== undefined) {
+      this.relay = undefined;
+      this.#deadline = this.#endOfTrial(now);
+      return;
+    }
     if (this.#planned === undefined || this.candidates.length < 2) {
       // Nothing else can be tried until another candidate appears.
       this.#pause();

@@ -26,8 +26,8 @@ export class LearnedEndpoints {
   #lastReported: ReadonlyMap<PublicKey, SocketEndpoint> | undefined;
 
   observe(records: TunnelRecords, now: number): void {
-    for (const { publicKey, heardFrom: endpoint, heardAt, latestHandshake } of records.values()) {
-      if (endpoint === undefined || latestHandshake === 0) continue;
+    for (const { publicKey, heardFrom: endpoint, heardAt, latestHandshake, isRelayed } of records.values()) {
+      if (endpoint === undefined || isRelayed || latestHandshake === 0) continue;
       if (heardAt === this.#entries.get(publicKey)?.heardAt) continue;
       this.#entries.set(publicKey, { publicKey, endpoint, latestHandshake, heardAt, lastReceivedAt: now });
     }

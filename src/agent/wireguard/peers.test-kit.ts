@@ -16,7 +16,7 @@ import { TunnelMonitor } from "./tunnel-monitor.ts";
 export function monitorOf(readDevice: HostDriver["readDevice"], clock: Clock): TunnelMonitor {
   return new TunnelMonitor({
     host: { readDevice },
-    device: { renew: async () => 0, announce: async () => 0 },
+    device: { renew: async () => 0, announce: async () => 0, move: async () => {} },
     metrics: createAgentMetrics(),
     log: createLogger({ level: "none" }),
     clock,

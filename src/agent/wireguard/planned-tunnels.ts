@@ -142,11 +142,20 @@ export class PlannedTunnels {
     return this.#tunnels.get(publicKey)?.hasKeepalive === true;
   }
 
-  /** Records an applied plan. Returns the peers that must be sent a packet, to try their endpoint. */
-  track(peers: readonly AppliedPeer[], inboundOnly: ReadonlySet<PublicKey>, topology: Topology, now: number) {
+  /**
+   * Records an applied plan. Returns the peers that must be sent a packet, to try their endpoint.
+   * @param stale the keys of stale nodes. One that is relayed keeps its relay, because its agent cannot find another way.
+   */
+  track(
+    peers: readonly AppliedPeer[],
+    inboundOnly: ReadonlySet<PublicKey>,
+    topology: Topology,
+    now: number,
+    stale: ReadonlyMap<PublicKey, unknown> = new Map(),
+  ) {
     const [tunnels, rotations] = [this.#tunnels, this.#rotations];
     this.#tunnels = new Map();
-    this.#rotations = new Map();
+    this.#rotations = new Map([...rotations].filter(([key, { relay }]) => relay && stale.has(key)));
     this.#hasPlan = true;
     for (const peer of peers) {
       const tunnel = tunnels.get(peer.publicKey) ?? new Tunnel();

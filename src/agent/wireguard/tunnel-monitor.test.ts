@@ -39,6 +39,7 @@ describe("TunnelMonitor", () => {
     announce = async () => 2;
     const device = {
       renew: async () => 0,
+      move: async () => {},
       announce: (keys: Iterable<PublicKey>) => {
         announced.push([...keys]);
         return announce();

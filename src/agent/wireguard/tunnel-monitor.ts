@@ -11,6 +11,7 @@
  * applied plan, and further ones as often as the most urgent tunnel needs them.
  */
 import { NEVER, recordReading, type TunnelRecords } from "../../health/index.ts";
+import { containsAddress, type Prefix } from "../../ip/index.ts";
 import type { createDeviceDriver, HostDriver } from "../../linux/index.ts";
 import type {
   EndpointCandidate,
@@ -23,7 +24,12 @@ import type {
 } from "../../mesh/index.ts";
 import { type Clock, WorkQueue } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
-import type { DeviceStatus, PublicKey } from "../../wireguard/index.ts";
+import {
+  type DeviceStatus,
+  type PublicKey,
+  type SocketEndpoint,
+  sameEndpoint,
+} from "../../wireguard/index.ts";
 import type { AgentMetrics } from "../status/metrics.ts";
 import { LearnedEndpoints } from "./learned-endpoints.ts";
 import { PlannedTunnels } from "./planned-tunnels.ts";
@@ -47,7 +53,11 @@ const READ_TIMEOUT_MS = 2_000;
 
 export interface TunnelMonitorDependencies {
   readonly host: Pick<HostDriver, "readDevice">;
-  readonly device: Pick<Awaited<ReturnType<typeof createDeviceDriver>>, "renew" | "announce">;
+  readonly device: Pick<Awaited<ReturnType<typeof createDeviceDriver>>, "renew" | "announce" | "move">;
+  /** The blocks that may hold relay addresses. */
+  readonly relayBlocks?: readonly Prefix[] | undefined;
+  /** Called after each poll. */
+  readonly onPoll?: (() => void) | undefined;
   readonly metrics: Pick<AgentMetrics, "endpointAttempts" | "silentPeers">;
   readonly clock: Clock;
   readonly log: Logger;
@@ -151,7 +161,7 @@ export class TunnelMonitor {
     // Nobody expects a stale node to answer, so its tunnel gets no polls and retries.
     const stale = staleTunnels(plan);
     const peers = state.mesh?.device.peers.filter(({ publicKey }) => !stale.has(publicKey)) ?? [];
-    this.#tryEndpoints(planned.track(peers, inboundOnlyPeers, topology, this.#deps.clock.elapsed()));
+    this.#tryEndpoints(planned.track(peers, inboundOnlyPeers, topology, this.#deps.clock.elapsed(), stale));
     if (applied.changes?.mesh?.create) planned.restartHandshakes();
     // Otherwise the peers use the old address until the annotation is updated or they miss replies for 15 s.
     if (applied.addressChanged) for (const publicKey of planned.knowing) this.#toAnnounce.add(publicKey);
@@ -175,6 +185,22 @@ export class TunnelMonitor {
   /** Like `track` after a change of leaders, which moves no endpoint. */
   trackLeaders(topology: Topology): void {
     this.#planned.trackLeaders(topology);
+  }
+
+  /**
+   * Moves a tunnel to a relay or away from one, without waiting for a plan. The plan follows.
+   * @throws DeviceError
+   */
+  async move(publicKey: PublicKey, to: { endpoint: SocketEndpoint; isRelay: boolean }, signal: AbortSignal) {
+    const { device, clock } = this.#deps;
+    const rotation = this.#planned.rotations.get(publicKey);
+    const { endpoint, isRelay } = to;
+    const leaves = sameEndpoint(rotation?.relay, endpoint) ? undefined : rotation?.relay?.address;
+    const hasSession = this.#records.get(publicKey)?.session === "current";
+    if (isRelay) rotation?.useRelay(endpoint, clock.elapsed());
+    if (isRelay) this.#onChange([publicKey]);
+    await device.move({ publicKey, endpoint, hasSession, leaves }, signal);
+    this.#requestPoll(0);
   }
 
   /** Gives every peer a new set of handshake retries. */
@@ -213,7 +239,20 @@ export class TunnelMonitor {
 
   #record({ peers }: DeviceStatus): void {
     this.#readAt = this.#deps.clock.elapsed();
-    this.#records = recordReading(this.#records, peers, this.#readAt, this.#unixSeconds);
+    const isRelay = ({ address }: SocketEndpoint) => {
+      // A LAN may overlap the subnet. A block is then not in use, and no peer has it.
+      const block = this.#deps.relayBlocks?.find((each) => containsAddress(each, address));
+      return (
+        block !== undefined &&
+        peers.some(({ allowedIPs }) => allowedIPs.some(({ text }) => text === block.text))
+      );
+    };
+    this.#records = recordReading(this.#records, peers, this.#readAt, this.#unixSeconds, isRelay);
+    // The other end may have moved a tunnel to a relay while this one saw no reason to poll.
+    for (const { publicKey, isRelayed, heardAt } of this.#polling === "no" ? this.#records.values() : []) {
+      const rotation = heardAt === this.#readAt ? this.#planned.rotations.get(publicKey) : undefined;
+      if (rotation && isRelayed !== (rotation.relay !== undefined)) this.#requestPoll(0);
+    }
   }
 
   /** If a poll is running, the next one is scheduled only when it ends, so that slow polls do not run back to back. */
@@ -253,6 +292,7 @@ export class TunnelMonitor {
     const { retry, hasEndpointChanged, isWaiting } = this.#planned.poll(this.#records);
     this.#deps.metrics.silentPeers.set(this.unresponsive.size);
     if (hasEndpointChanged) this.#onChange();
+    this.#deps.onPoll?.();
     // A retry sends a handshake itself, and WireGuard ignores one that follows another within 20 ms.
     for (const key of retry) if (this.#records.get(key)?.session === "none") this.#toAnnounce.delete(key);
     if (this.#toAnnounce.size > 0) await this.#announce(signal);

@@ -218,6 +218,11 @@ export const AGENT_FLAGS = {
     default: true,
     help: "Write to the Node every 30 s, as Kilo does. If false on all agents, they rely on the kubelets' heartbeats instead",
   }),
+  relay: booleanFlag({
+    name: "relay",
+    default: true,
+    help: "Connect two gateways through a third if they have no direct path. If false on any agent, the whole mesh has no relays",
+  }),
   failover: booleanFlag({
     name: "failover",
     default: true,
@@ -298,6 +303,7 @@ export function agentOptions(values: FlagValues<typeof AGENT_FLAGS>, systemHostn
     vxlan: values.vxlan,
     probePaths: values.probePaths,
     checkIns: values.checkIns,
+    relay: values.relay,
     failover: values.failover,
     failoverPort: values.failoverPort,
     failoverTimeoutMs: values.failoverTimeout,

@@ -29,6 +29,7 @@ interface DemoFlags extends LabFlags {
   readonly clusters?: boolean;
   readonly meshmesh?: boolean;
   readonly failover?: boolean;
+  readonly relay?: boolean;
   readonly once?: boolean;
 }
 
@@ -50,6 +51,7 @@ export function demo(flags: DemoFlags, io: Io): Promise<number> {
       ...labOptions(flags.wireguard ?? "auto", io, "stdout"),
       api: flags.api,
       failover: flags.failover,
+      relay: flags.relay,
       once: flags.once ?? false,
       print: (text) => io.print(text.split("\n")),
       width: process.stdout.columns ?? 100,

@@ -66,6 +66,13 @@ function addDemo(program: Command, io: Io): void {
         "meshmesh",
       ]),
     )
+    .addOption(
+      new Option("--relay", "After the checks, block a direct path and show its relay").conflicts([
+        "clusters",
+        "meshmesh",
+        "failover",
+      ]),
+    )
     .option("--once", 'Exit after the checks, printing a summary such as "demo: N/N paths ok"')
     .addOption(wireguardOption("auto"))
     .addOption(apiOption("$LAB_API, or embedded"))

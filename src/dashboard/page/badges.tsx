@@ -61,7 +61,14 @@ export function PeerState({ peer }: { peer: PeerSummary }) {
 }
 
 export function TunnelState({ tunnel }: { tunnel: Tunnel }) {
-  return <State state={verdictOf(tunnel)} />;
+  const relay = tunnel.ends.find((end) => end.relay !== undefined)?.relay;
+  if (relay === undefined) return <State state={verdictOf(tunnel)} />;
+  return (
+    <span class="badges">
+      <State state={verdictOf(tunnel)} />
+      <Badge tone="warning">via {relay}</Badge>
+    </span>
+  );
 }
 
 export function Role({ node }: { node: NodeSummary }) {

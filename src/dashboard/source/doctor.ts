@@ -115,11 +115,12 @@ export class LiveDoctor {
 }
 
 /** Changes when the last diagnosis may no longer hold. */
-function symptomsOf({ nodes, brokenPaths = [] }: ClusterStatus): string {
+function symptomsOf({ nodes, brokenPaths = [], relayedTunnels = [] }: ClusterStatus): string {
   return [
     ...nodes.flatMap((node) => (node.role === "leader" ? node.name : [])),
     ...nodes.flatMap((node) => (isSuspect(node) ? `${node.name}:${node.agent.state}` : [])),
     ...brokenPaths.map(({ from, to }) => `${from}>${to.name}`),
+    ...relayedTunnels.map(({ from, via, to }) => `${from}>${via}>${to}`),
   ].join(" ");
 }
 

@@ -168,7 +168,7 @@ export class Handover {
     const isTurn = this.#cordonedSince !== undefined && now - this.#cordonedSince >= rank * TURN_MS;
     if (isTurn && (hasHeld || this.#cordonedSuccessor === undefined)) return "cordon";
     if (this.#isLeaderSilent(rank, now)) return "silence";
-    return this.#isPreferred && hasHeld ? "preferred" : undefined;
+    return this.#isPreferred && hasHeld && !view.hasLongerPaths ? "preferred" : undefined;
   }
 
   /** A leader without an agent keeps forwarding, but follows no change of the mesh. */

@@ -41,6 +41,8 @@ export interface FailoverView {
   /** May be empty on a node that is not a gateway. */
   readonly remote: readonly SegmentView[];
   readonly witnesses: readonly Witness[];
+  /** This node needs a relay for more locations than its leader does, so its rank is no reason to take over. */
+  readonly hasLongerPaths?: boolean | undefined;
   /** Nodes that exist but are out of the mesh, for example stale ones. Their claims are kept. */
   readonly absent?: ReadonlySet<string> | undefined;
 }

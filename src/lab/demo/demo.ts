@@ -12,6 +12,7 @@ import {
 } from "../probes/paths.ts";
 import { showFailover } from "./failover.ts";
 import { type DemoOptions, runDemoLab, type Verdict } from "./lifecycle.ts";
+import { showRelay } from "./relay.ts";
 import { DEMO, DEMO_KG_FLAGS, DEMO_SUBNET } from "./scenario.ts";
 import { superviseMesh } from "./supervise.ts";
 import { agentLogs, withAgentLogs } from "./terminal/agent-logs.ts";
@@ -26,8 +27,8 @@ export function runDemo(options: DemoOptions): Promise<boolean> {
   const show = async (lab: Lab, showOptions: DemoOptions): Promise<Verdict> => {
     const checked = await startAndCheck(lab, showOptions);
     const paths = { ok: checked.every((path) => path.result.ok), summary: pathSummary(checked) };
-    if (!paths.ok || !options.failover) return paths;
-    const { ok, summary } = await showFailover(lab, showOptions);
+    if (!paths.ok || !(options.failover || options.relay)) return paths;
+    const { ok, summary } = await (options.relay ? showRelay : showFailover)(lab, showOptions);
     return { ok, summary: `${paths.summary}, ${summary}` };
   };
   const introduction = demoIntroduction(DEMO);

@@ -4,7 +4,7 @@ import { LabError } from "../errors.ts";
 import { applyFault, type Heal } from "../faults/index.ts";
 import type { Pod } from "../hosts/pod.ts";
 import type { Lab } from "../lab.ts";
-import { measureDisruption, waitForTraffic } from "../probes/disruption.ts";
+import { type Disruption, measureDisruption, waitForTraffic } from "../probes/disruption.ts";
 import { waitUntilSettled } from "../probes/settle.ts";
 import type { DemoOptions, Verdict } from "./lifecycle.ts";
 
@@ -21,20 +21,19 @@ export async function showFailover(lab: Lab, { steps, print, signal }: DemoOptio
   steps.begin(`unplugging ${GATEWAY}, the gateway of its location`);
   const pods = [podOf(lab, REMOTE), podOf(lab, STANDBY)] as const;
   let plugIn: Heal | undefined;
-  const { outage, lost, recovered, connection } = await measureDisruption(lab, pods, async () => {
+  const disruption = await measureDisruption(lab, pods, async () => {
     plugIn = await applyFault(lab, { fault: "cut", host: GATEWAY }, signal);
     await waitForTraffic(pods, TIMEOUT);
     await sleep(1000, undefined, { signal });
   });
   await plugIn?.();
   steps.end();
-  const seconds = `${(outage / 1000).toFixed(2)} s`;
+  const { recovered, connection } = disruption;
+  const { seconds, table } = disruptionText(disruption, `${STANDBY} took over`);
   print(`
 Traffic between ${pods[0].name} and ${pods[1].name} while ${GATEWAY} was unplugged:
 
-  outage           ${recovered ? `${seconds}, until ${STANDBY} took over` : `no recovery in ${seconds}`}
-  pings lost       ${lost}, in both directions together
-  TCP connections  ${connection === "ok" ? "survived" : `broken (${connection})`}
+${table}
 
 ${GATEWAY} is plugged in again, and takes back over after its hold time.
 `);
@@ -44,7 +43,16 @@ ${GATEWAY} is plugged in again, and takes back over after its hold time.
   };
 }
 
-function podOf(lab: Lab, node: string): Pod {
+/** @param until what ended the outage */
+export function disruptionText({ outage, lost, recovered, connection }: Disruption, until: string) {
+  const seconds = `${(outage / 1000).toFixed(2)} s`;
+  const table = `  outage           ${recovered ? `${seconds}, until ${until}` : `no recovery in ${seconds}`}
+  pings lost       ${lost}, in both directions together
+  TCP connections  ${connection === "ok" ? "survived" : `broken (${connection})`}`;
+  return { seconds, table };
+}
+
+export function podOf(lab: Lab, node: string): Pod {
   const [pod] = lab.host(node).pods;
   if (pod === undefined) throw new LabError("missing", `cannot find a pod on ${node}`);
   return pod;

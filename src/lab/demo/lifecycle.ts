@@ -14,6 +14,8 @@ export interface DemoOptions extends LabOptions {
   readonly once: boolean;
   /** Also unplug a gateway and print the outage. Only the demo of one mesh does this. */
   readonly failover?: boolean | undefined;
+  /** Or block a direct path and show its relay. */
+  readonly relay?: boolean | undefined;
   readonly steps: Steps;
   /** Prints a line to standard output. */
   readonly print: (text: string) => void;

@@ -1,6 +1,11 @@
-/** Observes failover: which gateway is active, and what the agents report. */
+/** Observes failover and relays: which gateway is active, and what the agents report. */
 import { containsAddress, parseAddress, parsePrefix } from "../../ip/index.ts";
-import type { AgentReport, FailoverStatus, LiveStatus } from "../../status/index.ts";
+import {
+  type AgentReport,
+  type FailoverStatus,
+  type LiveStatus,
+  relayedTunnelsOf,
+} from "../../status/index.ts";
 import { LabError } from "../errors.ts";
 import type { LabHost } from "../hosts/host.ts";
 import { pollUntil } from "../wait.ts";
@@ -55,6 +60,11 @@ export async function hasNewLeader(node: LabHost, within: number): Promise<boole
   const live = await readLiveStatus(node);
   const change = live?.failover?.lastChange;
   return live !== undefined && change !== undefined && live.now - change.at < within;
+}
+
+/** The relay of each of the node's relayed tunnels, by the other end's name. */
+export async function readRelays(node: LabHost): Promise<Map<string, string>> {
+  return new Map(relayedTunnelsOf(node.name, await readLiveStatus(node)).map(({ to, via }) => [to, via]));
 }
 
 async function readLiveStatus(node: LabHost): Promise<LiveStatus | undefined> {

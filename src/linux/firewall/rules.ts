@@ -2,7 +2,13 @@
  * The chains and rules of kg's nftables table. Their number is fixed: everything that grows with the mesh is
  * in sets.
  */
-import { type AnySetName, type Firewall, SET_NAMES, VXLAN_PORT } from "../../mesh/index.ts";
+import {
+  type AnySetName,
+  DIRECT_PROBE_PORT,
+  type Firewall,
+  SET_NAMES,
+  VXLAN_PORT,
+} from "../../mesh/index.ts";
 import { barrierChains } from "./barrier.ts";
 import {
   FILTER_PRIORITY,
@@ -22,6 +28,9 @@ import { settingsChain } from "./settings.ts";
 
 /** The standard `srcnat` priority. */
 const SOURCE_NAT_PRIORITY = 100;
+
+/** The standard `raw` priority, before connection tracking. */
+const RAW_PRIORITY = -300;
 
 /** kube-proxy marks packets that it will masquerade with 0x4000, and the portmap CNI plugin with 0x2000. */
 const MASQUERADE_MARKS = "0x6000";
@@ -56,6 +65,7 @@ export function fixedChains(firewall: Firewall, links: TableLinks): FixedChain[]
     ...(firewall.guardsVxlan ? vxlanChains() : []),
     ...(sets.transit ? [transitChain(families, mesh)] : []),
     ...(firewall.seesHalves ? [prerouting] : []),
+    ...(firewall.probesFromPort ? directProbeChains(firewall.probesFromPort, mesh) : []),
     ...(firewall.lacksMssClamp ? [] : mssClampChains(links)),
   ];
 }
@@ -166,6 +176,33 @@ function transitChain(families: readonly Matches[], link: string): FixedChain {
 function asymmetricReplyRule({ notFrom, to }: Matches, link: string): FixedRule {
   const text = `iifname "${link}" ${notFrom("keep_source")} ${to("location_nodes")} fib daddr type != local ct state invalid notrack`;
   return rule(text, "answers to what did not pass here");
+}
+
+/**
+ * Lends WireGuard's port to the agent's probes of direct paths, so that they meet the same NAT mappings and firewalls as
+ * the tunnel would. Conntrack and the host's own rules see only that port. A probe is a data message with a counter
+ * that WireGuard never reaches (white paper, section 6.1).
+ */
+function directProbeChains(port: number, meshLink: string): FixedChain[] {
+  const isProbe = "@th,64,32 0x04000000 @th,128,32 0xffffffff @th,160,32 0xffffffff";
+  const sent = `udp sport ${DIRECT_PROBE_PORT} ${isProbe}`;
+  return [
+    {
+      name: "probe_output",
+      hook: filterHook("output", RAW_PRIORITY),
+      rules: [
+        rule(`${sent} oifname "${meshLink}" drop`, "a path through the mesh is not direct"),
+        rule(`${sent} udp sport set ${port}`, "probes from WireGuard's port"),
+      ],
+    },
+    {
+      name: "probe_input",
+      hook: filterHook("input", -RAW_PRIORITY),
+      rules: [
+        rule(`udp dport ${port} ${isProbe} udp dport set ${DIRECT_PROBE_PORT}`, "probes to WireGuard's port"),
+      ],
+    },
+  ];
 }
 
 /**

@@ -21,6 +21,7 @@ const PARSERS: Record<keyof Settings | `${keyof TableLinks}Link`, (words: string
   guardsVxlan: flag,
   hidesNodes: flag,
   seesHalves: flag,
+  probesFromPort: ([port]) => Number(port),
   remoteInternalLink: word,
   remoteInternalLink6: word,
   lacksMssClamp: flag,

@@ -83,10 +83,9 @@ export function prepareLink(job: LinkJob, link: Link): void {
     const replaced = removeAddresses.filter(
       ({ address }) => address.family === 6 && address.text === cidr.address.text,
     );
-    // Traffic from a probe address bypasses the leader, and remote gateways forward none of it.
-    const isProbeAddress =
-      job.role === "mesh" && !job.isClient && cidr.length === familyBits(cidr.address.family);
-    const add = isProbeAddress ? addPassiveAddressRequest : addAddressRequest;
+    // Probe and relay addresses must not become the source of other traffic, which remote gateways would not forward.
+    const isPassive = job.role === "mesh" && !job.isClient && cidr.length === familyBits(cidr.address.family);
+    const add = isPassive ? addPassiveAddressRequest : addAddressRequest;
     requests.push(...replaced.map((each) => removeAddressRequest(link, each)), add(link, cidr));
   }
   send(job, link, requests, "EEXIST");

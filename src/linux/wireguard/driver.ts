@@ -15,7 +15,7 @@ import type { DeviceDriver } from "../drivers.ts";
 import { requireTools } from "../tools.ts";
 import { type DeviceBackend, kernelBackend, removeStaleLinks, userspaceBackend } from "./backend.ts";
 import { missingDeviceError, noKernelError } from "./errors.ts";
-import { announceChange, handshakeChange } from "./handshake.ts";
+import { announceChange, handshakeChange, type Move, moveChange, mutingKey } from "./handshake.ts";
 import { kernelHasWireguard } from "./kernel.ts";
 import { assertPortFree } from "./port-probe.ts";
 import { linkExists, POLL_MS } from "./process.ts";
@@ -65,6 +65,8 @@ export interface WireguardDriver extends DeviceDriver {
    * address. Sessions are preserved. Resolves to the number of peers contacted.
    */
   announce(publicKeys: Iterable<PublicKey>, signal: AbortSignal): Promise<number>;
+  /** Moves a peer to another endpoint and contacts it there. Resolves when packets from its old relay count again. */
+  move(move: Move, signal: AbortSignal): Promise<void>;
   /** Closes sockets without changing the device. Idempotent. */
   close(): void;
 }
@@ -105,6 +107,9 @@ export function createDriverWithBackend(options: DeviceOptions, backend: DeviceB
 /** How long to wait for an existing link's wireguard-go to respond. */
 const STARTUP_GRACE_MS = 2_000;
 
+/** Longer than a round trip through a relay. */
+const MUTE_MS = 1_000;
+
 /** Setting an all-zero key removes the key. */
 const NO_KEY = SecretKey.fromBytes(new Uint8Array(32));
 
@@ -134,6 +139,8 @@ class WireguardDevice implements WireguardDriver {
   #readback: "unknown" | "usable" | "unusable" = "unknown";
   /** The applied configuration, which replaces the device's own report while that is unusable. */
   #applied: DeviceStatus = EMPTY_DEVICE;
+  /** The temporary peers of `move`. Readers see one only if it is left over, and a reconcile then removes it. */
+  readonly #hidden = new Set<PublicKey>();
 
   constructor(
     options: DeviceOptions,
@@ -161,7 +168,11 @@ class WireguardDevice implements WireguardDriver {
   /** Sees all earlier changes. Later ones do not wait for it, because a large device takes long to read. */
   async read(): Promise<DeviceStatus | undefined> {
     await this.#serialize(async () => {});
-    return this.#read();
+    const hidden = [...this.#hidden];
+    const device = await this.#read();
+    hidden.push(...this.#hidden);
+    if (device === undefined || hidden.length === 0) return device;
+    return { ...device, peers: device.peers.filter(({ publicKey }) => !hidden.includes(publicKey)) };
   }
 
   apply(change: DeviceChange, signal: AbortSignal): Promise<void> {
@@ -178,6 +189,27 @@ class WireguardDevice implements WireguardDriver {
 
   announce(publicKeys: Iterable<PublicKey>, signal: AbortSignal): Promise<number> {
     return this.#serialize(() => this.#announce(publicKeys, signal), signal);
+  }
+
+  async move(move: Move, signal: AbortSignal): Promise<void> {
+    const publicKey = move.leaves && mutingKey(move.leaves);
+    if (publicKey !== undefined) this.#hidden.add(publicKey);
+    try {
+      await this.#serialize(async () => {
+        const device = await this.#read();
+        if (device !== undefined) await this.#backend.set(moveChange(device, move), signal);
+      }, signal);
+      if (publicKey !== undefined) await sleep(MUTE_MS, undefined, { signal });
+    } finally {
+      // Also after an abort, because the address would stay unusable until an agent runs again.
+      if (publicKey !== undefined)
+        await this.#serialize(() =>
+          this.#backend.set(
+            { peers: [{ kind: "remove", publicKey }] },
+            AbortSignal.timeout(CLEAR_TIMEOUT_MS),
+          ),
+        ).finally(() => this.#hidden.delete(publicKey));
+    }
   }
 
   close(): void {

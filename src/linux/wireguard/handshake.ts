@@ -6,7 +6,15 @@
  * `persistent_keepalive_interval`). It sends at most one initiation per peer every 5 s (REKEY_TIMEOUT). That
  * timer belongs to the peer object, so re-adding a peer resets it.
  */
-import type { DeviceChange, DeviceStatus, PeerChange, PeerStatus, PublicKey } from "../../wireguard/index.ts";
+import { type Address, addressToBytes, hostPrefix } from "../../ip/index.ts";
+import type {
+  DeviceChange,
+  DeviceStatus,
+  PeerChange,
+  PeerStatus,
+  PublicKey,
+  SocketEndpoint,
+} from "../../wireguard/index.ts";
 
 /** Any nonzero interval works, because the original value is restored immediately. */
 const TEMPORARY_KEEPALIVE_SECONDS = 25;
@@ -36,6 +44,44 @@ export function announceChange(device: DeviceStatus, publicKeys: Iterable<Public
       ],
     ),
   };
+}
+
+export interface Move {
+  readonly publicKey: PublicKey;
+  readonly endpoint: SocketEndpoint;
+  /** Whether the peer has a session to keep. Otherwise a handshake starts at once. */
+  readonly hasSession: boolean;
+  /** The relay address that the peer uses so far. */
+  readonly leaves?: Address | undefined;
+}
+
+/**
+ * Gives a peer another endpoint, and sends it a packet so that it follows.
+ *
+ * Packets that are still on their way through the old relay would move the endpoint back. So a temporary peer takes their
+ * source address, which makes WireGuard drop them when they come out of the relay's tunnel.
+ */
+export function moveChange(
+  device: DeviceStatus,
+  { publicKey, endpoint, hasSession, leaves }: Move,
+): DeviceChange {
+  const peer = device.peers.find((each) => each.publicKey === publicKey);
+  if (peer === undefined) return { peers: [] };
+  const moved = { ...peer, endpoint };
+  const contact = hasSession
+    ? announceChange({ ...device, peers: [moved] }, [publicKey]).peers
+    : readdPeer(moved);
+  if (leaves === undefined) return { peers: contact };
+  return {
+    peers: [{ kind: "add", publicKey: mutingKey(leaves), allowedIPs: [hostPrefix(leaves)] }, ...contact],
+  };
+}
+
+/** The key of that temporary peer. It spells out its purpose, so nobody has the private key. */
+export function mutingKey(address: Address): PublicKey {
+  const key = Buffer.alloc(32, "kilomesh: muted ");
+  key.set(addressToBytes(address), 15);
+  return key.toString("base64") as PublicKey;
 }
 
 function peersWithEndpoint(device: DeviceStatus, publicKeys: Iterable<PublicKey>): PeerStatus[] {

@@ -38,6 +38,8 @@ export interface AgentInfo {
   /** See `check-in-pause.ts`. */
   readonly offersPause: boolean;
   readonly vxlan: VxlanSupport;
+  /** Undefined unless the agent supports relays. On a leader with standbys, how many other leaders it reaches by one. */
+  readonly relayedLeaders?: number | undefined;
   readonly isBehindNat: boolean;
   readonly claim: RecordedClaim | undefined;
   /** WireGuard does not work on the agent's host. */
@@ -65,18 +67,22 @@ interface RecordedClaim {
   readonly locationTag: string;
 }
 
+const RELAY_SUFFIX = /\+relay(\d{0,6})[+ ]/;
+
 const NO_VXLAN: VxlanSupport = { isRefused: false, answersProbes: false, isOnTrial: false };
 
 export function agentInfoOf(node: NodeObject): AgentInfo {
   const text = textOf(node);
   const level = agentLevel(node);
   const [, epoch, locationTag] = /\+gateway([1-9]\d{0,9})\.([0-9a-z]+)[+ ]/.exec(text) ?? [];
+  const relayed = level > 0 ? RELAY_SUFFIX.exec(text)?.[1] : undefined;
   return {
     version: /^[^+ ]*/.exec(text)?.[0] ?? "",
     level,
     vouches: /\+vouch([0-9a-z.]+)[+ ]/.exec(text)?.[1]?.split(".", MAX_VOUCHES) ?? [],
     offersPause: offersPause(node),
     vxlan: level > 0 && text.includes("vxlan") ? parseVxlan(text) : NO_VXLAN,
+    ...(relayed !== undefined && { relayedLeaders: Number(relayed) }),
     isBehindNat: level > 0 && /\+nat[+ ]/.test(text),
     claim: locationTag === undefined ? undefined : { epoch: Number(epoch), locationTag },
     hasWireGuardFailure: /^[^ ]*\+no-tunnel( |$)/.test(text),
@@ -95,6 +101,7 @@ export function formatAgentInfo(info: OwnAgentInfo): string {
     vxlan.answersProbes && "+vxlan-probes",
     vxlan.isOnTrial && "+vxlan-trial",
     vxlan.forAll && `+vxlan-all-${vxlan.forAll}`,
+    info.relayedLeaders !== undefined && `+relay${info.relayedLeaders || ""}`,
     info.isBehindNat && "+nat",
     claim && `+gateway${claim.epoch}.${claim.locationTag}`,
     // This must stay last, where older agents look for it.

@@ -27,6 +27,7 @@ export const ANNOTATIONS = {
   granularity: `${ANNOTATION_PREFIX}granularity`,
   cniCompatibilityIP: `${ANNOTATION_PREFIX}cni-compatibility-ip`,
   blockLocationIPs: "kilomesh.io/block-location-ips",
+  relay: "kilomesh.io/relay",
   releaseBlocked: "kilomesh.io/release-blocked",
 } as const;
 
@@ -75,6 +76,15 @@ export type Granularity = "location" | "full" | "cross";
 
 export function readGranularity(text: string | undefined): Granularity | undefined {
   return text === "location" || text === "full" || text === "cross" ? text : undefined;
+}
+
+export type RelayUse = "prefer" | "never";
+
+export function readRelayUse(text: string): RelayUse | undefined {
+  const word = text.trim().toLowerCase();
+  if (word === "prefer" || word === "never") return word;
+  // Someone who writes this wants no relayed traffic, which may cost money.
+  return isFalseValue(text) ? "never" : undefined;
 }
 
 /** Whether a boolean annotation is `false`, `0` or `no`, in any case. */

@@ -34,11 +34,13 @@ import {
   isNoneValue,
   lastSeenOf,
   locationOf,
+  type RelayUse,
   readBareAddress,
   readBoolean,
   readGranularity,
   readKeepalive,
   readPrefixList,
+  readRelayUse,
   readWithheldKey,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
@@ -89,6 +91,9 @@ export interface NodeFacts extends Claimant {
   /** The node's agent has detected that it reaches other networks through NAT. */
   readonly reportsNat: boolean;
   readonly vxlan: VxlanSupport;
+  /** See `AgentInfo`. */
+  readonly relayedLeaders?: number;
+  readonly relayUse?: RelayUse;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly allowedLocationIPs: readonly Prefix[];
   /** False if the node's location opts out of blocking its allowed-location-ips. */
@@ -125,6 +130,13 @@ export function directEndpoints({ endpoints, persistentKeepalive }: NodeFacts): 
   return endpoints.flatMap((endpoint) => (endpoint.kind === "address" ? [endpoint.address] : []));
 }
 
+/** The nodes whose agents keep the mesh from using relays. Like `meshLevel`, it considers every node that has a key. */
+export function lacksRelays(nodes: readonly NodeFacts[]): NodeFacts[] {
+  return nodes.filter(
+    ({ publicKey, relayedLeaders }) => publicKey !== undefined && relayedLeaders === undefined,
+  );
+}
+
 class NodeReader {
   readonly problems: Problem[] = [];
   readonly #node: NodeObject;
@@ -155,6 +167,7 @@ class NodeReader {
     if (otherIP !== undefined && !isPublic(otherIP) && (this.#context.level ?? 1) >= 2)
       internalIPs.push(interfaceAddress(otherIP, familyBits(otherIP.family)));
     const agent = agentInfoOf(this.#node);
+    const relayUse = this.#read(ANNOTATIONS.relay, readRelayUse);
     return {
       name: this.#node.metadata.name,
       createdAt: creationTime(this.#node.metadata),
@@ -181,6 +194,8 @@ class NodeReader {
         readKeepalive(this.#annotations[ANNOTATIONS.persistentKeepalive] ?? "") !== undefined,
       reportsNat: agent.isBehindNat,
       vxlan: agent.vxlan,
+      ...(agent.relayedLeaders !== undefined && { relayedLeaders: agent.relayedLeaders }),
+      ...(relayUse && { relayUse }),
       discoveredEndpoints: this.#discoveredEndpoints(),
       allowedLocationIPs: this.#allowedLocationIPs(),
       blocksLocationIPs: this.#read(ANNOTATIONS.blockLocationIPs, readBoolean) ?? true,

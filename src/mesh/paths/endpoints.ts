@@ -80,6 +80,10 @@ export function replaceEndpoints(
   if (keys.size > MAX_KEYS || [...keys].some((key) => dependencies.isEntangled(key))) return undefined;
 
   const { now, learned, progress } = change.tunnels;
+  // A relay changes the MTU and the firewall, and which other relays may be used.
+  const isRelayed = (key: PublicKey) =>
+    (progress?.get(key)?.relay ?? context.tunnels.progress?.get(key)?.relay) !== undefined;
+  if ([...keys].some(isRelayed)) return undefined;
   const observed = {
     learned: [...keys].flatMap((key) => learned.get(key) ?? []),
     endpointProgress: progress,

@@ -3,9 +3,10 @@
  * IPs, next hops and the tunnel address. The result forwards like a full plan. Its problems, route MTUs and published
  * values are those of the previous plan until the next full one.
  */
-import { comparePrefixes } from "../../ip/index.ts";
+import { comparePrefixes, type Prefix } from "../../ip/index.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { Plan } from "../plan/plan.ts";
+import { isRelayPrefix } from "../plan/relays.ts";
 import { type ClaimEpochs, eligibleNodes } from "../topology/gateways.ts";
 import type { Segment, Topology } from "../topology/topology.ts";
 import { type PathChange, type PathRecord, pathOf, replacePaths } from "./table.ts";
@@ -40,14 +41,14 @@ function topClaimant(members: readonly ReadyNode[], claims: ClaimEpochs): ReadyN
 function withLeader(plan: Plan, segment: Segment, leader: ReadyNode): PathRecord | undefined {
   if (!segment.gateways.some(({ node }) => node === leader)) return undefined;
   const old = pathOf(plan, segment);
-  const peers = segment.ends.length === 0 ? [] : moveAllowedIPs(old.peers, segment, leader);
+  const peers = segment.ends.length === 0 ? [] : moveAllowedIPs(old.peers, segment, leader, plan.topology);
   // Only a host with tunnels has chosen an endpoint for each gateway. Others use the announced one.
   const [announced] = leader.endpoints;
   const end = segment.ends.find(({ node }) => node === leader);
   const owner = {
     ...segment,
     leader,
-    endpoint: end?.endpoint ?? (announced?.kind === "address" ? announced : undefined),
+    endpoint: end?.endpoint ?? (announced?.kind === "address" && !end?.relay ? announced : undefined),
     candidates: end?.candidates ?? [],
     announced: end?.announced,
     internalEndpoint: end?.internalEndpoint,
@@ -56,10 +57,15 @@ function withLeader(plan: Plan, segment: Segment, leader: ReadyNode): PathRecord
 }
 
 /**
- * The former leader keeps only its probe address. Undefined if one of the two peers lacks its probe address, as it
+ * The former leader keeps only its probe and relay addresses. Undefined if one of the two peers lacks its probe address, as it
  * does when an older object has its key.
  */
-function moveAllowedIPs(peers: PathRecord["peers"], segment: Segment, leader: ReadyNode) {
+function moveAllowedIPs(
+  peers: PathRecord["peers"],
+  segment: Segment,
+  leader: ReadyNode,
+  { relays }: Topology,
+) {
   const [from, to] = [segment.leader, leader].map((node) => {
     const probeAddress = segment.gateways.find((gateway) => gateway.node === node)?.probeAddress.text;
     const peer = peers.find(({ publicKey }) => publicKey === node.publicKey);
@@ -67,9 +73,10 @@ function moveAllowedIPs(peers: PathRecord["peers"], segment: Segment, leader: Re
     return peer && kept && { peer, kept };
   });
   if (from === undefined || to === undefined) return undefined;
-  const moved = from.peer.allowedIPs.filter((prefix) => prefix !== from.kept);
+  const stays = (prefix: Prefix) => prefix === from.kept || isRelayPrefix(relays, prefix);
+  const moved = from.peer.allowedIPs.filter((prefix) => !stays(prefix));
   return peers.map((peer) => {
-    if (peer === from.peer) return { ...peer, allowedIPs: [from.kept] };
+    if (peer === from.peer) return { ...peer, allowedIPs: peer.allowedIPs.filter(stays) };
     return peer === to.peer
       ? { ...peer, allowedIPs: [...peer.allowedIPs, ...moved].sort(comparePrefixes) }
       : peer;

@@ -187,9 +187,10 @@ function copyTunnels({ now, own: { learned, endpointProgress } }: PlanInput) {
 function copyProgress({
   announced,
   answered,
+  relay,
   isRecent,
   isSearching,
   skipped,
 }: EndpointProgress): EndpointProgress {
-  return { announced, answered, isRecent, isSearching, skipped };
+  return { announced, answered, relay, isRecent, isSearching, skipped };
 }

@@ -27,15 +27,17 @@ import type { Mode } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 import type { Steps } from "../steps.ts";
+import { ownGateway } from "../topology/topology.ts";
 import { isApiServerStale, shouldBypassMesh } from "./api-server-path.ts";
 import { planMember } from "./clone.ts";
 import { detectsNat } from "./nat.ts";
 import type { Plan } from "./plan.ts";
+import { relayedLeaders } from "./relays.ts";
 
 export interface AgentSelf {
   readonly publicKey: PublicKey;
   readonly discovered: DiscoveredAddresses;
-  /** The plan adds NAT and the gateway claim. */
+  /** The plan adds NAT, the gateway claim and the number of relayed leaders. */
   readonly agent: OwnAgentInfo;
   readonly cniCompatibilityIP?: InterfaceAddress | undefined;
   /** Whether the last contact with the API server bypassed the mesh. */
@@ -62,9 +64,17 @@ export function* planAgent(input: PlanInput, self: AgentSelf, planner = planMemb
   const previous = agentInfoOf(own);
   // A claim on the Node outlives the agent, unless an agent without failover has run since.
   const recorded = previous.level >= FAILOVER_LEVEL ? claimEpochIn(previous, location) : 0;
-  const versionFor = (isBehindNat: boolean, epoch: number) =>
-    formatAgentInfo({ ...self.agent, isBehindNat, claim: recordedClaim(epoch, location) });
-  const checkIn = { now: input.now, version: versionFor(previous.isBehindNat, recorded) };
+  const versionFor = (isBehindNat: boolean, epoch: number, relayed = 0) =>
+    formatAgentInfo({
+      ...self.agent,
+      isBehindNat,
+      claim: recordedClaim(epoch, location),
+      relayedLeaders: self.agent.relayedLeaders === undefined ? undefined : relayed,
+    });
+  const checkIn = {
+    now: input.now,
+    version: versionFor(previous.isBehindNat, recorded, previous.relayedLeaders),
+  };
   // The endpoint to announce depends on the mode, which depends on this agent's own annotations.
   const provisional = ownAnnotationPatch(own, announcement(input, self, own, "kilo"), checkIn) ?? {};
   const mode = meshMode(replaceNode(input.nodes, withAnnotations(own, provisional)));
@@ -91,7 +101,10 @@ export function* planAgent(input: PlanInput, self: AgentSelf, planner = planMemb
   const { wireguardIP, discoveredEndpoints } = plan.published;
   const desired = { ...announced, publicKey: keyAnnotation, wireguardIP, discoveredEndpoints };
   const epoch = plan.topology.hasFailover ? Math.max(recorded, input.claims?.get(input.hostname) ?? 0) : 0;
-  const version = versionFor(plan.ready ? detectsNat(plan.topology, input.own) : previous.isBehindNat, epoch);
+  const isBehindNat = plan.ready ? detectsNat(plan.topology, input.own) : previous.isBehindNat;
+  // Only standbys read the number, to compare it with their own.
+  const relayed = plan.leader && ownGateway(plan.topology) ? relayedLeaders(plan.topology) : 0;
+  const version = versionFor(isBehindNat, epoch, relayed);
   const pauseTag =
     self.agent.offersPause && mayPause(checkedIn.nodes, input.peers) ? own.kubeletTag : undefined;
   return {

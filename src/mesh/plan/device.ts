@@ -20,6 +20,7 @@ import { servesPeer } from "../topology/serving.ts";
 import { hasTunnels, type RemoteEnd, remoteEnds, type Segment, type Topology } from "../topology/topology.ts";
 import { automaticKeepalive, tunnelKeepalive } from "./nat.ts";
 import type { Holder, Ownership } from "./ownership.ts";
+import { relayAllowedIPs } from "./relays.ts";
 
 export interface DeviceOptions {
   readonly own: OwnHost;
@@ -66,8 +67,8 @@ function gatewayPeers(
   return [
     ...ends.map((end) => ({
       publicKey: end.node.publicKey,
-      endpoint: end.endpoint,
-      allowedIPs: allowedIPsOf(end, ownership, extra?.get(end.segment)),
+      endpoint: end.relay?.endpoint ?? end.endpoint,
+      allowedIPs: allowedIPsOf(end, topology, ownership, extra?.get(end.segment)),
       persistentKeepalive: keepaliveTo(end),
     })),
     ...peers.map((peer) => {
@@ -94,16 +95,18 @@ export function peerKeepalive(topology: Topology, own: OwnHost): (peer: Topology
   };
 }
 
-/** Every gateway has its probe address, and the leader has the prefixes of its segment too. */
+/** Every gateway has its probe and relay addresses, and the leader has the prefixes of its segment too. */
 function allowedIPsOf(
-  { segment, isLeader, probeAddress }: RemoteEnd,
+  end: RemoteEnd,
+  { relays }: Topology,
   ownership: Ownership,
   extra: readonly Prefix[] = [],
 ): Prefix[] {
-  const probe = probeAddress ? [hostPrefix(probeAddress)] : [];
-  if (!isLeader) return probe;
+  const { segment, isLeader, probeAddress } = end;
+  const own = [...(probeAddress ? [hostPrefix(probeAddress)] : []), ...relayAllowedIPs(relays, end)];
+  if (!isLeader) return own.sort(comparePrefixes);
   const held = ownership.heldBy(segment).map(({ prefix }) => prefix);
-  return uniquePrefixes([...probe, ...held, ...extra]).sort(comparePrefixes);
+  return uniquePrefixes([...own, ...held, ...extra]).sort(comparePrefixes);
 }
 
 /** The keepalive is that of the local side, whose NAT mapping it keeps open. */

@@ -24,6 +24,7 @@ export interface FirewallInput extends RoutedHost {
   readonly vxlan?: VxlanLink | undefined;
   /** The other CNI's overlay, in add-on mode. */
   readonly cni?: CniOverlay | undefined;
+  readonly probesFromPort?: number | undefined;
 }
 
 interface CniOverlay {
@@ -62,6 +63,7 @@ export function* planFirewall(input: FirewallInput): Steps<Firewall> {
     ...(!options.routeInternalIP && hasTunnels(topology) && { hidesNodes: true }),
     // The rules for `transit` cover these replies too.
     ...(!isGateway && topology.leader && planner.hasAsymmetricPaths() && { seesHalves: true }),
+    ...(input.probesFromPort !== undefined && { probesFromPort: input.probesFromPort }),
   };
 }
 

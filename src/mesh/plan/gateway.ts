@@ -14,6 +14,7 @@ import type { Problem } from "../problems.ts";
 import { findKeyDuplicates } from "../topology/clones.ts";
 import { gatewayCandidates } from "../topology/gateways.ts";
 import { ownGateway, type Topology } from "../topology/topology.ts";
+import { relayAddresses } from "./relays.ts";
 
 /** One problem for all segments that could have a standby, but got no probe addresses. */
 export function probeAddressProblems({ hasFailover, segments, peers, subnet }: Topology): Problem[] {
@@ -45,6 +46,7 @@ export function meshAddresses(topology: Topology, leader: ReadyNode | undefined)
   return [
     ...(holdsTunnelAddress ? [interfaceAddress(own.tunnelAddress, subnet.length)] : []),
     ...(probeAddress ? [interfaceAddress(probeAddress, familyBits(probeAddress.family))] : []),
+    ...relayAddresses(topology.relays),
   ];
 }
 

@@ -132,10 +132,13 @@ export class LocalNetworks {
     );
   }
 
-  #sharesNetwork({ leader, endpoint }: Segment): boolean {
+  #sharesNetwork({ leader, endpoint: planned, ends }: Segment): boolean {
     const { own, ownNode, publishedEndpoints } = this.#topology;
+    // A relayed leader does not answer at the address that it announces, so what others see of it counts.
+    const isRelayed = ends.some(({ node, relay }) => node === leader && relay !== undefined);
+    const endpoint = isRelayed ? publishedEndpoints.get(leader.publicKey) : planned;
     const [announced] = leader.endpoints;
-    const used = endpoint ?? announced;
+    const used = isRelayed ? endpoint : (endpoint ?? announced);
     if (used?.kind === "address" && this.#networkOf(hostPrefix(used.address))) return true;
     const router = own && publishedEndpoints.get(own.leader.publicKey)?.address;
     if (router !== undefined && router.text === endpoint?.address.text) return true;

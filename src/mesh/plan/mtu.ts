@@ -8,6 +8,7 @@
  */
 import {
   type Address,
+  containsAddress,
   containsPrefix,
   createPrefixIndex,
   type Family,
@@ -22,7 +23,9 @@ import { MAIN_TABLE } from "../names.ts";
 import type { OwnHost, PathMtu, PlanInput } from "../options.ts";
 import { hostProblem, type Problem } from "../problems.ts";
 import { compareBytes } from "../topology/order.ts";
+import type { Relay } from "../topology/relays.ts";
 import { segmentName } from "../topology/segments.ts";
+import type { Topology } from "../topology/topology.ts";
 import type { Vicinity } from "./vicinity.ts";
 
 /** The outer IP header, UDP (8) and WireGuard (32), by the family of the endpoint. */
@@ -118,10 +121,10 @@ export function fitRoutes(
   routes: readonly Route[],
   mesh: MeshLink | undefined,
   { hostname, own }: Pick<PlanInput, "hostname" | "own">,
-  isLeader = mesh?.up,
+  { leader: isLeader, relays }: Pick<Topology, "leader" | "relays"> = { leader: mesh?.up === true },
 ): FittedRoutes {
   if (mesh === undefined) return { routes, problems: [] };
-  const { limits, messages } = peerLimits(mesh, own);
+  const { limits, messages } = peerLimits(mesh, own, relays?.usable);
   const problems = [...(isLeader ? [] : smallLocation(own)), ...messages].map((message) =>
     hostProblem(hostname, "underlay-mtu-too-small", message),
   );
@@ -159,11 +162,23 @@ export function routeMtu(limit: number, linkMtu: number): number {
 }
 
 /** The peers whose path is too small for the link, and what to report about those below 1280. */
-function peerLimits({ device, mtu }: MeshLink, { learned, pathMtus, discoveredMtus }: OwnHost) {
+function peerLimits(
+  { device, mtu }: MeshLink,
+  { learned, pathMtus, discoveredMtus }: OwnHost,
+  relays: readonly Relay[] = [],
+) {
   const limits = new Map<PeerConfig, number>();
   const messages = new Set<string>();
   const lower = (peer: PeerConfig, limit: number) => {
     if (limit < (limits.get(peer) ?? mtu)) limits.set(peer, limit);
+  };
+  // IPv4 works with smaller packets. A tunnel that is already limited to less has been reported.
+  const reportForIPv6 = (peer: PeerConfig, limit: number, kind: string) => {
+    const ipv6 = peer.allowedIPs.find(({ family }) => family === 6);
+    if (ipv6 && limit < MIN_MTU[6] && (limits.get(peer) ?? mtu) >= MIN_MTU[6])
+      messages.add(
+        `the ${kind} to ${ipv6.text} carries packets of ${limit} bytes, but IPv6 needs ${MIN_MTU[6]}`,
+      );
   };
   // WireGuard may have learned another endpoint than the planned one. Use the lower MTU of the two routes.
   const actual = new Map(learned.map(({ publicKey, endpoint }) => [publicKey, endpoint.address]));
@@ -182,13 +197,19 @@ function peerLimits({ device, mtu }: MeshLink, { learned, pathMtus, discoveredMt
       (least, { text }) => Math.min(least, discoveredMtus?.get(text) ?? mtu),
       mtu,
     );
-    // IPv4 works with smaller packets, and a small route of this host has been reported above.
-    const ipv6 = peer.allowedIPs.find(({ family }) => family === 6);
-    if (ipv6 && limit < MIN_MTU[6] && (limits.get(peer) ?? mtu) >= MIN_MTU[6])
-      messages.add(
-        `the tunnel to ${ipv6.text} carries packets of ${limit} bytes, but IPv6 needs ${MIN_MTU[6]}`,
-      );
+    reportForIPv6(peer, limit, "tunnel");
     lower(peer, limit);
+  }
+  // A relayed tunnel's packets must fit into the tunnel to its relay.
+  for (const { publicKey, block } of relays) {
+    const carrier = device.peers.find((peer) => peer.publicKey === publicKey);
+    const room = routeMtu((carrier && limits.get(carrier)) ?? mtu, mtu);
+    const limit = innerMtu(room, block.family, mtu);
+    for (const peer of device.peers) {
+      if (!peer.endpoint || !containsAddress(block, peer.endpoint.address)) continue;
+      if (room >= MIN_MTU[6]) reportForIPv6(peer, limit, "relayed tunnel");
+      lower(peer, limit);
+    }
   }
   return { limits, messages };
 }

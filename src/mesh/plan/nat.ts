@@ -6,6 +6,7 @@ import { AUTOMATIC_KEEPALIVE, keepaliveOf, mayBeBehindNat } from "../facts/nat.t
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { OwnHost, PlanInput } from "../options.ts";
 import type { EndpointChoice } from "../topology/endpoint-candidates.ts";
+import { isRelayAddress } from "../topology/relays.ts";
 import { hasTunnels, remoteSegments, standbyTunnels, type Topology } from "../topology/topology.ts";
 
 /**
@@ -93,7 +94,9 @@ export function endpointsToPublish(topology: Topology, { own, now }: PlanInput):
   ];
   const keepalives = new Map(roaming.map((owner) => [owner.publicKey, keepaliveOf(owner)]));
   const forFollowers = endpointsForFollowers(topology, own);
-  const all = [...publishableEndpoints(own.learned, keepalives, now), ...forFollowers];
+  const all = [...publishableEndpoints(own.learned, keepalives, now), ...forFollowers].filter(
+    ({ endpoint }) => !isRelayAddress(topology.relays, endpoint.address),
+  );
   const entries = new Map(all.map((entry) => [entry.publicKey, entry]));
   // The limit drops Peers first, then standbys, and last what the followers need for their routes.
   const byNeed = new Set(

@@ -11,7 +11,7 @@ import { FAILOVER_LEVEL } from "../facts/agent-info.ts";
 import type { Granularity } from "../facts/annotations.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import { type MeshFacts, readMesh } from "../facts/mesh.ts";
-import type { NodeFacts } from "../facts/node.ts";
+import { lacksRelays, type NodeFacts } from "../facts/node.ts";
 import type { CniState, HostState, MeshLink, Route } from "../host-state.ts";
 import type { Mode } from "../kilo-compatibility.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
@@ -62,6 +62,7 @@ import { endpointsToPublish } from "./nat.ts";
 import { withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { type Claim, nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
+import { hasRelayedTunnels, relayRoutes, underlayOf } from "./relays.ts";
 import { hostRouting, uniqueRules } from "./routes.ts";
 import { servedPrefixes, withoutServedPrefixes } from "./served-prefixes.ts";
 import { endpointAsLeader, reachedDirectly, type SourceContext } from "./sources.ts";
@@ -93,7 +94,7 @@ export interface Plan {
   /** Peers that have no reachable endpoint, so they must initiate the handshake. */
   readonly inboundOnlyPeers: ReadonlySet<PublicKey>;
   readonly forwarded: readonly ForwardedPacket[];
-  /** Whether this host has to forward IPv6 packets, for pods or for its followers' internal IPs. */
+  /** Whether this host has to forward IPv6 packets, for pods, for its followers' internal IPs or as a relay. */
   readonly forwardsIPv6: boolean;
   readonly vxlanTrial?: VxlanTrial | undefined;
   readonly blocked: Blocked;
@@ -225,7 +226,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   yield;
   const mesh = meshLink(extended, sized, cilium.allowedIPs);
   yield;
-  const fitted = fitRoutes(usable, mesh, input, topology.leader);
+  const fitted = fitRoutes([...usable, ...relayRoutes(topology.relays)], mesh, input, topology);
   yield;
   const probe = probeRouting(topology);
   const vxlan = planVxlanTrial(liveTopology, new NextHops(liveTopology, options, input.own), input.own);
@@ -278,6 +279,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
       tunnel,
       vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
+      probesFromPort: hasRelayedTunnels(topology) ? mesh?.device.listenPort : undefined,
     }),
     cni: cniState(facts, sized),
   };
@@ -296,7 +298,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     ...(gatewayRoutes && { gatewayRoutes }),
     inboundOnlyPeers: inboundOnly,
     forwarded,
-    forwardsIPv6: dualStack.forwardsIPv6,
+    forwardsIPv6: dualStack.forwardsIPv6 || topology.relays?.ownBlock?.family === 6,
     ...(vxlan.trial && { vxlanTrial: vxlan.trial }),
     blocked: unreachable.blocked,
     ready: topology.own !== undefined,
@@ -361,6 +363,10 @@ function* resolveMeshInSteps(input: PlanInput) {
     subnet: options.subnet,
     nodes: facts.readyNodes,
     absent: absentNodes(facts),
+    relaying:
+      lacksRelays(facts.nodes).length === 0
+        ? { staleNodes: facts.staleNodes, port: options.port, underlay: underlayOf(own) }
+        : undefined,
     peers: facts.readyPeers,
     learned: own.learned,
     ownKey: own.publicKey,

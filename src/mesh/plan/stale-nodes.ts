@@ -23,11 +23,12 @@ import type { ReadyNode } from "../facts/readiness.ts";
 import { type Route, unreachableRoute } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import { POLICY_TABLE, STALE_METRIC } from "../names.ts";
-import type { MeshOptions, PlanInput } from "../options.ts";
+import type { EndpointProgress, MeshOptions, PlanInput } from "../options.ts";
 import type { Steps } from "../steps.ts";
 import { endpointChooser } from "../topology/endpoint-candidates.ts";
 import { EndpointSelector } from "../topology/endpoints.ts";
 import { compareNames } from "../topology/order.ts";
+import { relayLookup } from "../topology/relays.ts";
 import type { CandidateRouting } from "../topology/routes.ts";
 import { groupBySegment, neighbourhood } from "../topology/segments.ts";
 import { remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
@@ -209,16 +210,28 @@ function segmentsThatAreDown(
 /** Keeps the endpoint that last worked. Trying others would replan the mesh for as long as a dead Node exists. */
 function lastEndpoints(
   segments: Parameters<typeof endpointChooser>[0],
-  { publishedEndpoints }: Topology,
+  topology: Topology,
   { hostname, now, own, resolve }: PlanInput,
 ) {
-  const published = [[...publishedEndpoints].map(([publicKey, endpoint]) => ({ publicKey, endpoint }))];
+  const published = [
+    [...topology.publishedEndpoints].map(([publicKey, endpoint]) => ({ publicKey, endpoint })),
+  ];
   const selector = new EndpointSelector({ ...own, ownKey: own.publicKey, published, resolve, now });
   const settled = { announced: undefined, isRecent: true, isSearching: false, skipped: new Set<string>() };
   const endpointProgress =
     own.endpointProgress &&
-    new Map(own.learned.map(({ publicKey, endpoint }) => [publicKey, { ...settled, answered: endpoint }]));
-  return endpointChooser(segments, selector, { ...own, hostname, endpointProgress });
+    new Map<PublicKey, EndpointProgress>(
+      own.learned.map(({ publicKey, endpoint }) => [publicKey, { ...settled, answered: endpoint }]),
+    );
+  for (const [publicKey, progress] of own.endpointProgress ?? [])
+    if (progress.relay)
+      endpointProgress?.set(publicKey, { ...settled, answered: progress.answered, relay: progress.relay });
+  return endpointChooser(segments, selector, {
+    ...own,
+    hostname,
+    endpointProgress,
+    relays: relayLookup(topology.relays, topology),
+  });
 }
 
 function epochOf({ name, claimEpoch }: ReadyNode, { claims }: PlanInput): number {

@@ -4,7 +4,7 @@
  * routes would travel inside the leader's tunnel, and stop with it.
  *
  * A policy rule therefore sends WireGuard's own packets to a table that routes these endpoints as the host would
- * without Kilomesh. No other traffic is affected.
+ * without Kilomesh. No other traffic is affected. The same goes for a relayed gateway, whose direct paths are probed.
  */
 
 import {
@@ -18,12 +18,14 @@ import {
   uniquePrefixes,
 } from "../../ip/index.ts";
 import type { Route, Rule } from "../host-state.ts";
-import { MAIN_TABLE, RULE_PRIORITY, UNDERLAY_TABLE } from "../names.ts";
+import { DIRECT_PROBE_PORT, MAIN_TABLE, RULE_PRIORITY, UNDERLAY_TABLE } from "../names.ts";
 import type { OwnHost } from "../options.ts";
 import { mapInSteps, type Steps } from "../steps.ts";
 import type { TunnelEnd } from "../topology/endpoint-candidates.ts";
+import { isRelayAddress } from "../topology/relays.ts";
 import { ownGateway, remoteSegments, type Topology } from "../topology/topology.ts";
 import type { Claim } from "./ownership.ts";
+import { hasRelayedTunnels } from "./relays.ts";
 
 /**
  * The result does not depend on which gateways lead, so a failover changes nothing here.
@@ -39,8 +41,11 @@ export function* underlayRouting(
 ): Steps<{ readonly routes: readonly Route[]; readonly rules: readonly Rule[] }> {
   const hasStandbys = ownGateway(topology) !== undefined;
   const endpoints = remoteSegments(topology)
-    .flatMap(({ ends, gateways }) => (hasStandbys || gateways.length > 0 ? ends : []))
-    .flatMap((end) => possibleAddresses(end, own));
+    .flatMap(({ ends, gateways }) =>
+      hasStandbys || gateways.length > 0 ? ends : ends.filter(({ relay }) => relay),
+    )
+    .flatMap((end) => possibleAddresses(end, own))
+    .filter((address) => !isRelayAddress(topology.relays, address));
   if (port === undefined || endpoints.length === 0) return { routes: [], rules: [] };
 
   const captured = uniquePrefixes([
@@ -56,6 +61,7 @@ export function* underlayRouting(
   const isCaptured = yield* mapInSteps(hosts, (host) => texts.has(host.text) || isInRange(host));
   const destinations = hosts.filter((_, at) => isCaptured[at]);
   const rule = { priority: RULE_PRIORITY, sourcePort: port, table: UNDERLAY_TABLE };
+  const halves = uniquePrefixes(destinations.map(halfOf));
   const ownIPs = (topology.ownNode?.hosts ?? []).filter(({ family }) => family === 4);
   return {
     routes: destinations.map((destination) => ({
@@ -65,7 +71,12 @@ export function* underlayRouting(
       metric: 0,
     })),
     rules: [
-      ...uniquePrefixes(destinations.map(halfOf)).map((to) => ({ ...rule, to })),
+      ...halves.map((to) => ({ ...rule, to })),
+      ...(hasRelayedTunnels(topology) ? halves : []).map((to) => ({
+        ...rule,
+        to,
+        sourcePort: DIRECT_PROBE_PORT,
+      })),
       // A strict rp_filter looks up the reply to each IPv4 packet, and that lookup matches only a source address.
       ...(destinations.some(({ family }) => family === 4) ? ownIPs : []).map((from) => ({ ...rule, from })),
     ],

@@ -26,6 +26,7 @@ import { type Claimant, isOlder } from "../facts/seniority.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { MAIN_TABLE } from "../names.ts";
 import type { ForeignRoute, OwnHost } from "../options.ts";
+import { isRelayAddress } from "../topology/relays.ts";
 import { hasTunnels, remoteSegments, type Topology } from "../topology/topology.ts";
 import { compareWithOwn } from "./foreign-routing.ts";
 import { possibleAddresses } from "./underlay-routes.ts";
@@ -237,7 +238,9 @@ function tunnelEndpoints(topology: Topology, own: OwnHost): Hole[] {
     for (const end of ends.filter(({ node }) => !topology.leader || node !== leader))
       for (const { text } of possibleAddresses(end, own)) texts.add(text);
   }
-  const others = (own.deviceEndpoints ?? []).filter(({ text }) => !texts.has(text));
+  const others = (own.deviceEndpoints ?? []).filter(
+    (address) => !texts.has(address.text) && !isRelayAddress(topology.relays, address),
+  );
   return [
     ...known,
     ...others.map((address) => ({ prefix: hostPrefix(address), description: "a tunnel endpoint" })),

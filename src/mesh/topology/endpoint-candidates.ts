@@ -16,6 +16,7 @@ import type { ReadyNode } from "../facts/readiness.ts";
 import type { EndpointProgress, OwnHost } from "../options.ts";
 import { announcesInternalIP, type EndpointSelector, endpointOwner } from "./endpoints.ts";
 import type { Gateway } from "./gateways.ts";
+import type { RelayPath, relayLookup } from "./relays.ts";
 
 export interface EndpointCandidate {
   readonly endpoint: SocketEndpoint;
@@ -33,6 +34,8 @@ export interface EndpointChoice {
   readonly endpoint?: SocketEndpoint | undefined;
   /** In the order in which they are tried. Empty on a follower, which does not choose. */
   readonly candidates: readonly EndpointCandidate[];
+  /** The last resort, after all candidates. While a tunnel uses it, `endpoint` is undefined. */
+  readonly relay?: RelayPath | undefined;
   /** See `EndpointProgress`. */
   readonly announced?: SocketEndpoint | undefined;
   /**
@@ -60,6 +63,7 @@ interface CandidateContext extends Pick<OwnHost, "addresses" | "connected" | "fa
   readonly ownNode: ReadyNode | undefined;
   /** Undefined outside an agent. */
   readonly progress: ReadonlyMap<PublicKey, EndpointProgress> | undefined;
+  readonly relays: Host["relays"];
 }
 
 /** A remote node to which this host has a tunnel. Nothing in it depends on which end of the tunnel leads. */
@@ -85,13 +89,14 @@ interface SegmentNodes {
 
 type Host = Pick<OwnHost, "addresses" | "connected" | "family" | "endpointProgress" | "prefersPrivate"> & {
   readonly hostname: string;
+  readonly relays?: ReturnType<typeof relayLookup>;
 };
 
 /** Returns a function that chooses the endpoints of a segment for this host. */
 export function endpointChooser(
   segments: readonly SegmentNodes[],
   selector: EndpointSelector,
-  { hostname, addresses, connected, family, prefersPrivate, endpointProgress: progress }: Host,
+  { hostname, addresses, connected, family, prefersPrivate, endpointProgress: progress, relays }: Host,
 ): (segment: SegmentNodes) => SegmentEndpoints {
   const own = segments.find(({ members }) => members.some(({ name }) => name === hostname));
   const ownNode = own?.members.find(({ name }) => name === hostname);
@@ -110,6 +115,7 @@ export function endpointChooser(
     neighbours,
     ownNode,
     progress,
+    relays,
     addresses,
     connected,
     family,
@@ -171,7 +177,8 @@ class EndpointCandidates {
     for (const node of context.gateways) {
       for (const text of node.externalEndpoints.map(formatEndpoint)) addUser(this.#listedBy, text, node);
       const internal = internalEndpointOf(node)?.address.text;
-      const answered = context.progress?.get(node.publicKey)?.answered?.address.text;
+      const progress = context.progress?.get(node.publicKey);
+      const answered = (progress?.relay ?? progress?.answered)?.address.text;
       if (internal !== undefined && answered !== undefined && answered !== internal)
         addUser(this.#routedIPs, internal, node);
     }
@@ -185,6 +192,8 @@ class EndpointCandidates {
     );
     const progress = isValid ? recorded : undefined;
     const candidates = this.#list(leader, announced, progress);
+    const relay = recorded?.relay && this.#relayAt(recorded.relay, leader);
+    if (relay !== undefined) return { endpoint: undefined, candidates, announced, relay };
     const untried = candidates.find(({ endpoint }) => !progress?.skipped.has(formatEndpoint(endpoint)));
     const endpoint = (untried ?? candidates[0])?.endpoint;
     const choice = { endpoint, candidates, announced };
@@ -204,12 +213,18 @@ class EndpointCandidates {
     return { endpoint, candidates: [] };
   }
 
+  /** If that relay has been withdrawn, the best other one takes its place at once. */
+  #relayAt({ address }: SocketEndpoint, leader: ReadyNode): RelayPath | undefined {
+    const paths = this.#context.relays?.pathsTo(leader) ?? [];
+    return paths.find(({ endpoint }) => endpoint.address.text === address.text) ?? paths[0];
+  }
+
   #list(
     leader: ReadyNode,
     announced: SocketEndpoint | undefined,
     progress: EndpointProgress | undefined,
   ): EndpointCandidate[] {
-    const { selector } = this.#context;
+    const { selector, relays } = this.#context;
     const internal = internalEndpointOf(leader);
     const sourceOf = (endpoint: SocketEndpoint): EndpointCandidate["source"] => {
       if (sameEndpoint(endpoint, announced) && leader.hasForcedEndpoint) return "annotation";
@@ -237,7 +252,8 @@ class EndpointCandidates {
         : this.#isUsable(endpoint, leader);
     const unique = new Map<string, SocketEndpoint>();
     for (const endpoint of [...lastWorking, ...others.filter((each) => each && isUsable(each))]) {
-      if (endpoint !== undefined && !isLocal(endpoint.address))
+      // An agent without relays takes a relay address that it finds on the device for a direct endpoint, and publishes it.
+      if (endpoint !== undefined && !isLocal(endpoint.address) && !relays?.hasAddress(endpoint.address))
         unique.set(formatEndpoint(endpoint), endpoint);
     }
     return [...unique.values()]
@@ -421,6 +437,8 @@ function sameChoice(a: EndpointChoice, b: EndpointChoice): boolean {
   return (
     same(a.endpoint, b.endpoint) &&
     same(a.announced, b.announced) &&
+    same(a.relay?.endpoint, b.relay?.endpoint) &&
+    a.relay?.via === b.relay?.via &&
     a.internalEndpoint === b.internalEndpoint &&
     a.candidates.length === b.candidates.length &&
     a.candidates.every(({ endpoint }, i) => same(endpoint, b.candidates[i]?.endpoint))

@@ -16,6 +16,7 @@ import type { DiscoveredEndpoint, LearnedEndpoint } from "../facts/discovered-en
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
+import { memoizeByIdentity } from "../memoize.ts";
 import type { OwnHost } from "../options.ts";
 import { mapInSteps, type Steps } from "../steps.ts";
 import { findKeyDuplicates } from "./clones.ts";
@@ -29,7 +30,8 @@ import { EndpointSelector } from "./endpoints.ts";
 import { assignProbeAddresses, type Gateway, type SelectionInput, selectGateways } from "./gateways.ts";
 import { assignTunnelAddresses } from "./numbering.ts";
 import { compareNames } from "./order.ts";
-import { groupBySegment, neighbourhood, type SegmentRules } from "./segments.ts";
+import { type RelayInput, type Relays, relayLookup, selectRelays } from "./relays.ts";
+import { groupBySegment, neighbourhood, type SegmentRules, segmentName } from "./segments.ts";
 
 export interface TopologyInput
   extends SegmentRules,
@@ -41,6 +43,10 @@ export interface TopologyInput
   readonly nodes: readonly ReadyNode[];
   /** Nodes that are not ready. Their tunnel addresses stay reserved. */
   readonly absent?: readonly NodeFacts[] | undefined;
+  /** Undefined unless all agents support relays. */
+  readonly relaying?:
+    | (Pick<RelayInput, "port" | "underlay"> & { readonly staleNodes: readonly ReadyNode[] })
+    | undefined;
   readonly peers: readonly ReadyPeer[];
   readonly learned: readonly LearnedEndpoint[];
   /** See `OwnHost`. */
@@ -84,6 +90,8 @@ export interface Topology extends SegmentRules {
   readonly ownNode?: ReadyNode | undefined;
   /** Whether all agents support gateway failover. */
   readonly hasFailover: boolean;
+  /** Undefined on a host without tunnels, and in a mesh without relays. */
+  readonly relays?: Relays | undefined;
   /** Whether this host leads its segment. */
   readonly leader: boolean;
   /** The address of the WireGuard link, with the subnet's prefix length. Undefined on a follower. */
@@ -112,7 +120,12 @@ export function* buildTopology(input: TopologyInput): Steps<Topology> {
   yield;
   const names = new Set(numbered.map(({ name }) => name));
 
-  const choose = endpointChooser(numbered, endpoints, input);
+  const relays = relaysOf(numbered, input);
+  yield;
+  const choose = endpointChooser(numbered, endpoints, {
+    ...input,
+    relays: relayLookup(relays, input),
+  });
   const segments = yield* mapInSteps(numbered, (draft) => completeSegment(draft, endpoints, choose(draft)));
   const own = segments.find(({ members }) => members.some(({ name }) => name === input.hostname));
   const ownNode = own?.members.find(({ name }) => name === input.hostname);
@@ -126,6 +139,7 @@ export function* buildTopology(input: TopologyInput): Steps<Topology> {
     own,
     ownNode,
     hasFailover: input.hasFailover === true,
+    ...(relays && { relays }),
     leader,
     wireguardIP: own && leader ? interfaceAddress(own.tunnelAddress, input.subnet.length) : undefined,
     peers: peers.map((peer) => ({ ...peer, endpoint: endpointOf(peer, endpoints) })),
@@ -197,6 +211,25 @@ function* numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: Topolo
     const gateways = addressed.length === ranked.length ? addressed : [];
     const common = { name, neighbourhood: neighbourhood(leader, input), members, tunnelAddress };
     return { ...common, leader: gateways.length > 0 ? leader : elected, elected, gateways };
+  });
+}
+
+function relaysOf(segments: readonly Draft[], input: TopologyInput): Relays | undefined {
+  if (input.relaying === undefined) return undefined;
+  const live = new Set(segments.map(({ name }) => name));
+  const gateways = segments.flatMap(({ gateways, leader }) =>
+    gateways.length > 0 ? gateways.map(({ node }) => node) : leader,
+  );
+  if (!gateways.some(({ name }) => name === input.hostname)) return undefined;
+  return selectRelays({
+    ...input,
+    ...input.relaying,
+    gateways,
+    stale: input.relaying.staleNodes.filter(
+      (node) => node.holdsTunnelAddress && !live.has(segmentName(node, input.granularity)),
+    ),
+    reserved: [...reservedPrefixes(input), ...segments.map(({ tunnelAddress }) => hostPrefix(tunnelAddress))],
+    isRelayed: (publicKey) => input.endpointProgress?.get(publicKey)?.relay !== undefined,
   });
 }
 
@@ -300,6 +333,10 @@ export function remoteEnds(topology: Topology): RemoteEnd[] {
     segment.ends.map((end) => ({ ...end, segment, isLeader: end.node === segment.leader })),
   );
 }
+
+export const remoteEndsByKey = memoizeByIdentity(
+  (topology: Topology) => new Map(remoteEnds(topology).map((end) => [end.node.publicKey, end])),
+);
 
 /** The keys of the remote gateways whose tunnel carries no traffic, because one of its ends is a standby. */
 export function standbyTunnels(topology: Topology): Set<PublicKey> {

@@ -272,9 +272,11 @@ export class Walk {
     const internal = internalIPOf(facts, family);
     const isToNeighbour =
       route === undefined && this.#mesh.neighbourAt(facts, this.#destination) !== undefined;
-    const link = route?.link === "mesh" || route?.link === "tunnel" ? state[route.link] : undefined;
+    // Of the mesh link's addresses, only the tunnel address has the length of the subnet.
+    const onMesh = state.mesh?.addresses.find(({ length }) => length === this.#mesh.options.subnet.length);
     const candidates = [
-      link?.addresses.find(({ address }) => address.text !== this.#mesh.probeAddressOf(facts)?.text)?.address,
+      route?.link === "mesh" ? onMesh?.address : undefined,
+      route?.link === "tunnel" ? state.tunnel?.addresses[0]?.address : undefined,
       route?.kind === "pods" ? addressAt(route.destination, 1) : undefined,
       route === undefined && !isToNeighbour ? this.#mesh.publicAddress(facts) : undefined,
       internal,

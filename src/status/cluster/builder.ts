@@ -4,6 +4,7 @@ import {
   compareBytes,
   FAILOVER_LEVEL,
   isStandbyPeer,
+  lacksRelays,
   type NodeFacts,
   type NodeObject,
   offersPause,
@@ -25,6 +26,7 @@ import type { ReportedPath } from "../broken-paths.ts";
 import type { FailoverStatus } from "../failover-status.ts";
 import type { AgentReport, TunnelOwner } from "../live-status.ts";
 import type { ProbeReport } from "../probe-report.ts";
+import { type RelayedTunnel, relayedTunnelsOf, uniqueRelayed } from "../relayed-tunnels.ts";
 import { type AgentReply, noAnswer } from "./agent-reply.ts";
 import {
   type AgentCounts,
@@ -32,6 +34,7 @@ import {
   CLUSTER_STATUS_VERSION,
   type ClusterStatus,
   type LocationSummary,
+  MAX_LISTED_TUNNELS,
   type NodeSummary,
   type PeerSummary,
   type Selection,
@@ -52,6 +55,7 @@ interface AgentSummary {
   readonly state: AgentState;
   readonly failover?: FailoverStatus | undefined;
   readonly brokenPaths?: readonly ReportedPath[] | undefined;
+  readonly relayed?: readonly RelayedTunnel[] | undefined;
   /** Unix milliseconds. Absent without an answer. */
   readonly receivedAt?: number | undefined;
   readonly isStale?: boolean | undefined;
@@ -87,6 +91,7 @@ export class ClusterStatusBuilder {
   readonly #selection: Selection | undefined;
   readonly #nodes: readonly MeshNode[];
   readonly #failoverBlockedBy: readonly string[];
+  readonly #relaysBlockedBy: readonly string[];
   readonly #tunnels: TunnelTable;
   readonly #agents = new Map<string, AgentSummary>();
 
@@ -112,6 +117,8 @@ export class ClusterStatusBuilder {
     const blockers = all.filter(({ facts }) => facts.publicKey !== undefined && facts.level < FAILOVER_LEVEL);
     const canHaveStandbys = topology.segments.some(({ members }) => members.length > 1);
     this.#failoverBlockedBy = canHaveStandbys ? blockers.map(({ facts }) => facts.name) : [];
+    const needed = topology.segments.length > 2 ? all.map(({ facts }) => facts) : [];
+    this.#relaysBlockedBy = lacksRelays(needed).map(({ name }) => name);
     this.choices = {
       node: all.map(({ facts }) => facts.name),
       location: [...new Set(all.map(({ facts }) => facts.location))],
@@ -159,6 +166,7 @@ export class ClusterStatusBuilder {
       state: agentState(checked),
       failover: live?.failover,
       brokenPaths: live?.paths?.broken.map((path) => ({ ...path, from: node })),
+      relayed: relayedTunnelsOf(node, live),
       receivedAt: checked.ok ? checked.receivedAt : undefined,
     });
   }
@@ -196,6 +204,11 @@ export class ClusterStatusBuilder {
       brokenPaths ? [brokenPaths] : [],
     );
     const peers = this.#input.peers.flatMap((peer) => this.#peer(peer, tunnels) ?? []);
+    const selected = new Set(nodes.flatMap(({ name, leader = name }) => [name, leader]));
+    const relayedTunnels = uniqueRelayed([...this.#agents.values()].flatMap(({ relayed = [] }) => relayed))
+      .filter(({ from, to, via }) => [from, to, via].some((name) => selected.has(name)))
+      .slice(0, MAX_LISTED_TUNNELS);
+    const needsRelay = reported.flat().some(({ kind, to }) => kind === "tunnel" && to.kind === "Node");
     return {
       version: CLUSTER_STATUS_VERSION,
       generatedAt: new Date(now).toISOString(),
@@ -208,7 +221,9 @@ export class ClusterStatusBuilder {
       nodes,
       peers: peers.sort((a, b) => compareBytes(a.name, b.name)),
       tunnels: this.#tunnels.list(now),
-      brokenPaths: reported.length > 0 ? selectPaths(reported.flat(), nodes) : undefined,
+      brokenPaths: reported.length > 0 ? selectPaths(reported.flat(), selected) : undefined,
+      ...(relayedTunnels.length > 0 && { relayedTunnels }),
+      ...(needsRelay && this.#relaysBlockedBy.length > 0 && { relaysBlockedBy: this.#relaysBlockedBy }),
     };
   }
 
@@ -295,8 +310,7 @@ function endsOf(segment: Segment, peers: Topology["peers"], isSelected: boolean)
 }
 
 /** Keeps the paths of these nodes and their leaders. A broken tunnel stands for the paths forwarded into it. */
-function selectPaths(paths: readonly ReportedPath[], nodes: readonly NodeSummary[]): ReportedPath[] {
-  const selected = new Set(nodes.flatMap(({ name, leader = name }) => [name, leader]));
+function selectPaths(paths: readonly ReportedPath[], selected: ReadonlySet<string>): ReportedPath[] {
   const tunnels = new Set(
     paths.flatMap(({ kind, from, to }) =>
       kind === "tunnel" ? [`${from} ${to.name}`, `${to.name} ${from}`] : [],

@@ -5,6 +5,7 @@
 import type { Granularity, Mode, PauseObstacles } from "../../mesh/index.ts";
 import type { ReportedPath } from "../broken-paths.ts";
 import type { FailoverProblem, LeaderChange } from "../failover-status.ts";
+import type { RelayedTunnel } from "../relayed-tunnels.ts";
 import type { UnknownReason } from "./agent-reply.ts";
 
 /** Incremented when a field is removed or changes its meaning. Adding a field keeps the version. */
@@ -37,6 +38,10 @@ export interface ClusterStatus {
   readonly tunnels?: readonly Tunnel[] | undefined;
   /** What the agents' continuous checks report. Absent if no agent that answered has such checks. */
   readonly brokenPaths?: readonly ReportedPath[] | undefined;
+  /** Absent if no agent reports one. */
+  readonly relayedTunnels?: readonly RelayedTunnel[] | undefined;
+  /** The nodes whose agents turn relays off. Present only while a relay might repair a broken tunnel. */
+  readonly relaysBlockedBy?: readonly string[] | undefined;
 }
 
 export interface Selection {
@@ -157,6 +162,8 @@ export interface TunnelEnd {
   readonly handshakeAgeSeconds?: number | undefined;
   /** The address that this end sends to. */
   readonly remoteEndpoint?: string | undefined;
+  /** The name of the relay, if that is a relay address. */
+  readonly relay?: string | undefined;
   readonly traffic?: Traffic | undefined;
   /** From this end's latest probe, if one was requested and answered. */
   readonly rttMs?: number | undefined;

@@ -22,8 +22,12 @@ export const STATE_PRECEDENCE: readonly TunnelState[] = [
  */
 export function endView(tunnel: TunnelStatus | undefined, now: number): EndView {
   if (tunnel === undefined) return { state: "missing" };
-  const { latestHandshake, persistentKeepalive, endpoint, receivedBytes, sentBytes } = tunnel;
-  const view = { remoteEndpoint: endpoint, traffic: { receivedBytes, sentBytes } };
+  const { latestHandshake, persistentKeepalive, endpoint, receivedBytes, sentBytes, relay } = tunnel;
+  const view = {
+    remoteEndpoint: endpoint,
+    ...(relay && { relay: relay.via }),
+    traffic: { receivedBytes, sentBytes },
+  };
   if (latestHandshake === 0) return { state: "no-handshake", ...view };
   // The handshake is in the future if the host's clock has been set back.
   const age = Math.max(0, Math.floor(now / 1_000 - latestHandshake));

@@ -36,7 +36,7 @@ import { problemFindings } from "./problems.ts";
 import { reportedFindings, reportedPaths } from "./reported-paths.ts";
 import { serviceFindings } from "./services.ts";
 import { settingFindings } from "./settings.ts";
-import { failedTunnels, keepaliveFindings, peerFindings, tunnelFindings } from "./tunnels.ts";
+import { failedTunnels, keepaliveFindings, peerFindings, relayFindings, tunnelFindings } from "./tunnels.ts";
 import {
   failedHops,
   forwardingFindings,
@@ -176,8 +176,9 @@ function networkFindings(
   const context = { mode: plan.mode, topologyLabel: input.options.topologyLabel };
   const nodes = new Map(input.nodes.map((node) => [node.metadata.name, nodeFacts(node, context).facts]));
   const isUnexplained = ({ from, node, via = "" }: Path) => !isExplained([from, node, via]);
+  const failed = failedTunnels(agents, paths);
   const tunnels = tunnelFindings(
-    failedTunnels(agents, paths).filter((ends) => !isExplained(ends.map(({ node }) => node))),
+    failed.filter((ends) => !isExplained(ends.map(({ node }) => node))),
     nodes,
   );
   // A leader that reaches no other leader reaches no Peer either.
@@ -200,6 +201,7 @@ function networkFindings(
   const lossyNodes = new Set(lossy.flatMap(({ from, node }) => [from, node]));
   const findings = [
     ...tunnels,
+    ...relayFindings(agents, failed),
     ...keepaliveFindings(agents, nodes),
     ...peerFindings(new Map([...agents].filter(([node]) => !cutOff.has(node))), new Map(peers)),
     ...location.findings,

@@ -53,6 +53,7 @@ export const FINDING_CODES = [
   "subnet-mixed",
   "topology-label-mixed",
   "tunnel-no-reply",
+  "tunnel-relayed",
   "user-permission-missing",
   "version-mixed",
 ] as const;

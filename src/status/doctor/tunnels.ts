@@ -7,6 +7,7 @@ import { isPublic } from "../../ip/index.ts";
 import { ANNOTATIONS, type NodeFacts } from "../../mesh/index.ts";
 import { isSessionAlive, parseEndpoint } from "../../wireguard/index.ts";
 import type { LiveStatus, TunnelStatus } from "../live-status.ts";
+import { relayedTunnelsOf, relayGroupKey, relayMessage, uniqueRelayed } from "../relayed-tunnels.ts";
 import {
   areBothBehindNat,
   hasPrivateEndpoint,
@@ -139,12 +140,16 @@ export function tunnelFindings(
 
 function historyOf(ends: readonly TunnelStatus[]): TunnelHistory {
   return {
-    isTranslated: ends.some(({ endpoint }) => isPublicEndpoint(endpoint)),
+    isTranslated: ends.some((tunnel) => isPublicEndpoint(directEndpoint(tunnel))),
     hasWorkedPrivately: ends.some(
-      ({ endpoint, latestHandshake }) =>
-        latestHandshake > 0 && endpoint !== undefined && !isPublicEndpoint(endpoint),
+      ({ endpoint, latestHandshake, relay }) =>
+        !relay && latestHandshake > 0 && endpoint !== undefined && !isPublicEndpoint(endpoint),
     ),
   };
+}
+
+function directEndpoint(tunnel: TunnelStatus | undefined): string | undefined {
+  return tunnel?.relay ? tunnel.candidates?.[0] : tunnel?.endpoint;
 }
 
 function isPublicEndpoint(text = ""): boolean {
@@ -156,7 +161,8 @@ function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>
   const ends = failures.map(([a, b]) => (a.node === node ? { own: a, other: b } : { own: b, other: a }));
   const names = uniqueSorted(ends.map(({ other }) => other.node));
   const others = listOf(names);
-  const addressesOf = (end: "own" | "other") => ends.flatMap((each) => each[end].tunnel?.endpoint ?? []);
+  const addressesOf = (end: "own" | "other") =>
+    ends.flatMap((each) => directEndpoint(each[end].tunnel) ?? []);
   const arrives = (end: "own" | "other") =>
     ends.every((each) => each[end].received) ? ", although the other direction works" : "";
   const causes: Record<Loss, string> = {
@@ -175,6 +181,28 @@ function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>
     fix: lossFix(role, node, udpTarget(addressesOf("other")), udpTarget(addressesOf("own"))),
     details: role === "none" ? { nodes: names } : { direction: role === "nat" ? "both" : role, nodes: names },
   };
+}
+
+/**
+ * A relay hides the fault of the direct path, and costs bandwidth. Standbys are often private nodes, for which it is normal.
+ * @param failed the tunnels that do not work even so
+ */
+export function relayFindings(agents: MeshEvidence["agents"], failed: readonly FailedTunnel[]): Finding[] {
+  const dead = new Set(failed.flatMap(([a, b]) => [`${a.node} ${b.node}`, `${b.node} ${a.node}`]));
+  const relayed = uniqueRelayed(
+    liveStatuses(agents).flatMap(([node, live]) => relayedTunnelsOf(node, live)),
+  ).filter(
+    ({ from, to, isStandby, cause }) =>
+      !dead.has(`${from} ${to}`) && !(isStandby && cause === "both-behind-nat"),
+  );
+  return groupBy(relayed, relayGroupKey).map((group) => ({
+    code: "tunnel-relayed",
+    severity: "warning",
+    objects: nodeObjects(...group.flatMap(({ from, to }) => [from, to])),
+    cause: relayMessage(group),
+    fix: group[0].fix,
+    details: { relay: group[0].via },
+  }));
 }
 
 /** Such a tunnel answers while it is in use, and fails once the router has forgotten the idle flow. */

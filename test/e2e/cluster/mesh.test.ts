@@ -339,8 +339,8 @@ describe("the mesh in a real cluster", () => {
   /** Finds the leader of "north" from the endpoint that a node in another location uses. */
   async function northRoles(): Promise<{ readonly leader: string; readonly other: string }> {
     const peers = await lab.host("home-1").run(["wg", "show", "kilo0", "dump"]);
-    // A standby's peer has a single allowed IP.
-    const isFirst = /\t203\.0\.113\.11:\d+\t\S+,/.test(peers);
+    // Only the leader's peer has pod CIDRs.
+    const isFirst = /\t203\.0\.113\.11:\d+\t\S*\/24\b/.test(peers);
     return isFirst ? { leader: "north-1", other: "north-2" } : { leader: "north-2", other: "north-1" };
   }
 

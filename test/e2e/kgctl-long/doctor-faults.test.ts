@@ -13,14 +13,14 @@ import {
   whileBroken,
   withRule,
 } from "../kgctl/doctor-support.ts";
-import { startMesh } from "../kgctl/support.ts";
+import { KEEP_PATHS, startMesh } from "../kgctl/support.ts";
 
 const PEERS = "/apis/kilo.squat.ai/v1alpha1/peers";
 
 describe("kgctl doctor", () => {
   let lab: Lab;
   before(async () => {
-    ({ lab } = await startMesh(DEMO));
+    ({ lab } = await startMesh(DEMO, KEEP_PATHS));
     await untilHealthy(lab);
   });
   after(() => lab?.stop());

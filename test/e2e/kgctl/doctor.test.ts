@@ -13,7 +13,7 @@ import {
   whileBroken,
   withRule,
 } from "./doctor-support.ts";
-import { KGCTL, kgctl, kgctlOutput, startMesh } from "./support.ts";
+import { KEEP_PATHS, KGCTL, kgctl, kgctlOutput, startMesh } from "./support.ts";
 
 const COVERAGE = `Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
 Looked up routes in the kernels of 5 nodes, and pinged pods on 5.
@@ -23,7 +23,7 @@ To check TCP, UDP, Services and DNS from real pods, run \`kgctl connectivity tes
 describe("kgctl doctor", () => {
   let lab: Lab;
   before(async () => {
-    ({ lab } = await startMesh(DEMO));
+    ({ lab } = await startMesh(DEMO, KEEP_PATHS));
     await untilHealthy(lab);
   });
   after(() => lab?.stop());

@@ -16,6 +16,9 @@ export const KGCTL = join(process.cwd(), "bin/kgctl");
 /** A fault on a leader must stay visible for the tools to diagnose it, so no standby may take over. */
 export const KEEP_LEADERS = [...DEMO_KG_FLAGS, "--failover-timeout=10m"];
 
+/** A relay would also route around a broken path before it is diagnosed. */
+export const KEEP_PATHS = [...KEEP_LEADERS, "--relay=false"];
+
 /** Builds a lab that uses the built programs. It starts no agent. */
 export function startLab(scenario: Scenario, options: Partial<LabOptions> = {}): Promise<Lab> {
   const programs = { program: join(process.cwd(), "dist/lab.cjs"), kg: [join(process.cwd(), "bin/kg")] };

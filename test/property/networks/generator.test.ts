@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { dump } from "js-yaml";
-import { checkConsistency, readScenarioFile } from "../../../src/lab/scenario/file/index.ts";
+import { checkConsistency, planOf, readScenarioFile } from "../../../src/lab/scenario/file/index.ts";
 import { hostsOf } from "../../../src/lab/scenario/file/plan.ts";
 import type { FileSite, ScenarioFile } from "../../../src/lab/scenario/file/schema.ts";
 import { NAT_KINDS } from "../../../src/lab/scenario/scenario.ts";
-import { drawNetwork } from "./generator.ts";
+import { drawNetwork, FIRST_RELAY_SEED } from "./generator.ts";
+import { NetworkModel } from "./model.ts";
 
 const draw = (count: number) => Array.from({ length: count }, (_, index) => drawNetwork(index + 1));
 
@@ -52,4 +53,14 @@ test("the first 50 seeds cover each feature at least twice", () => {
     rare.map(([name]) => name),
     [],
   );
+});
+
+test("at least 15 of the first 50 relay seeds need a relay", () => {
+  const needsRelay = (network: ScenarioFile) => {
+    const model = new NetworkModel(planOf(network));
+    const names = hostsOf(network).map(({ name }) => name);
+    return names.some((a) => names.some((b) => model.whyConnected(a, b) && !model.whyDirect(a, b)));
+  };
+  const networks = Array.from({ length: 50 }, (_, index) => drawNetwork(FIRST_RELAY_SEED + index));
+  assert.ok(networks.filter(needsRelay).length >= 15);
 });

@@ -72,6 +72,9 @@ const COMMON_LAN = "192.168.1";
 
 const WIREGUARD_PORT = 51820;
 
+/** From this seed on, networks have a third site, and mostly homes behind symmetric NAT. */
+export const FIRST_RELAY_SEED = 1_000;
+
 interface SiteDraft {
   readonly name: string;
   /** Counts from 1, and makes the site's addresses unique. */
@@ -85,8 +88,10 @@ export function drawNetwork(seed: number): ScenarioFile {
   const dice = new Dice(seed);
   const underlays = dice.pick(UNDERLAYS);
   // Hole punching needs two homes and a third site, which independent draws rarely give.
-  const favoursHomes = dice.chance(0.4);
-  const drafts = dice.shuffle(dice.pick(LAYOUTS)).map((size, index): SiteDraft => {
+  const favoursRelays = seed >= FIRST_RELAY_SEED;
+  const favoursHomes = dice.chance(favoursRelays ? 0.8 : 0.4);
+  const layouts = LAYOUTS.filter(({ length }) => length > 2 || !favoursRelays);
+  const drafts = dice.shuffle(dice.pick(layouts)).map((size, index): SiteDraft => {
     const underlay = dice.pick(underlays);
     const isAllowed = (kind: SiteKind) => !favoursHomes || (kind === "home") === index > 0;
     const kinds = SITE_KINDS.filter((kind) => isAllowed(kind) && fits(kind, underlay, size));
@@ -98,7 +103,10 @@ export function drawNetwork(seed: number): ScenarioFile {
   const repeatsLans = dice.chance(0.3);
   const places = drafts
     .filter(({ kind }) => kind !== "server")
-    .map((draft) => ({ ...drawSite(dice, draft, repeatsLans), ...(!hasLabels && { location: null }) }));
+    .map((draft) => ({
+      ...drawSite(dice, draft, repeatsLans, favoursRelays),
+      ...(!hasLabels && { location: null }),
+    }));
   const hosts = drafts.filter(({ kind }) => kind === "server").map((draft) => server(draft, hasLabels));
   const order = dice.shuffle([...places.flatMap((site) => site.hosts), ...hosts]);
   const late = order.slice(dice.chance(0.3) ? order.length : 1 + dice.below(order.length - 1));
@@ -131,7 +139,7 @@ function publicAddresses({ number, underlay }: SiteDraft, host: number): Partial
   };
 }
 
-function drawSite(dice: Dice, draft: SiteDraft, repeatsLans: boolean): FileSite {
+function drawSite(dice: Dice, draft: SiteDraft, repeatsLans: boolean, favoursRelays: boolean): FileSite {
   const { name, number, kind, underlay, size } = draft;
   const lan = repeatsLans && dice.chance(0.8) ? COMMON_LAN : `10.1${number}.0`;
   // Sites with the same range may also repeat their hosts' addresses.
@@ -152,7 +160,7 @@ function drawSite(dice: Dice, draft: SiteDraft, repeatsLans: boolean): FileSite 
   });
   const nat = {
     address: router,
-    kind: dice.pick(NAT_KINDS),
+    kind: favoursRelays && dice.chance(0.6) ? ("symmetric" as const) : dice.pick(NAT_KINDS),
     ...(kind === "forwarded" && { forwards: [{ port: WIREGUARD_PORT, host: `${name}${special}` }] }),
     ...(kind === "one-to-one" && {
       oneToOne: hosts.map((host, index) => ({ address: `${router}${index + 1}`, host: host.name })),

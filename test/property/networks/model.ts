@@ -33,6 +33,11 @@ export class NetworkModel {
 
   /** Why the pods of two nodes must reach each other, or undefined if they need not. */
   whyConnected(from: string, to: string): string | undefined {
+    return this.whyDirect(from, to) ?? this.#whyRelayed(this.#node(from), this.#node(to));
+  }
+
+  /** The same without a relay. */
+  whyDirect(from: string, to: string): string | undefined {
     if (from === to) return "they are on one node";
     const [a, b] = [this.#node(from), this.#node(to)];
     const sharesLan = a.site !== undefined && a.site === b.site;
@@ -60,12 +65,15 @@ export class NetworkModel {
     );
   }
 
-  /** The mesh does not carry traffic to a public address, and a site admits none to its IPv6 LAN. */
+  /**
+   * The mesh does not carry traffic to a public address. A site admits none to its IPv6 LAN, and a node without IPv4 has
+   * no way to a public IPv4 address.
+   */
   isFirewalled(from: string, to: string, address: string): boolean {
     const parsed = parseAddress(address);
-    const isPublicLanAddress =
-      parsed !== undefined && isPublic(parsed) && this.holdersOf(address).includes(to);
-    return isPublicLanAddress && this.#node(from).site !== this.#node(to).site;
+    if (parsed === undefined || !isPublic(parsed)) return false;
+    if (parsed.family === 4 && !reachesInternet(this.#node(from), 4)) return true;
+    return this.holdersOf(address).includes(to) && this.#node(from).site !== this.#node(to).site;
   }
 
   /** Whether a node could send to a private IPv6 address in another site only from a public one. */
@@ -84,6 +92,19 @@ export class NetworkModel {
   /** Whether a packet from another site to a node's address could reach a second node with that address. */
   isShadowed(from: string, to: string, address: string): boolean {
     return this.holdersOf(address).length > 1 && this.#node(from).site !== this.#node(to).site;
+  }
+
+  /** A relay must have a tunnel to each end, so it cannot be in their location unless the mesh is full. */
+  #whyRelayed(a: ResolvedHost, b: ResolvedHost): string | undefined {
+    const reaches = (third: ResolvedHost, node: ResolvedHost) =>
+      third.site !== undefined && third.site === node.site
+        ? this.#granularity === "full" && third !== node && !this.#hasTwin(third) && !this.#hasTwin(node)
+        : this.#tunnelEnds(node).some((end) => this.#whyTunnel(end, third) !== undefined);
+    const relay = this.#nodes.find(
+      (third) =>
+        ![a, b, third].some((node) => this.#isMislabelled(node)) && reaches(third, a) && reaches(third, b),
+    );
+    return relay && `both reach ${relay.name}, which can relay`;
   }
 
   #whyTunnel(a: ResolvedHost, b: ResolvedHost): string | undefined {

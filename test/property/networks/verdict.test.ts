@@ -24,12 +24,20 @@ const SYMMETRIC = [home("a", "symmetric"), home("b", "symmetric"), CLOUD];
 
 describe("the model", () => {
   const connects = (places: FileSite[], granularity?: string) =>
-    modelOf(places, granularity).whyConnected("a1", "b1") !== undefined;
+    modelOf(places, granularity).whyDirect("a1", "b1") !== undefined;
 
   test("connects nodes on one LAN, and everyone to a public node", () => {
     const model = modelOf(SYMMETRIC, "full");
     assert.match(model.whyConnected("a1", "a2") ?? "", /share a LAN/);
     assert.match(model.whyConnected("a1", "c1") ?? "", /c1 has a public/);
+  });
+
+  test("relays between two sites that both reach a third", () => {
+    assert.match(modelOf(SYMMETRIC).whyConnected("a1", "b1") ?? "", /both reach c1/);
+    assert.equal(
+      modelOf([...SYMMETRIC.slice(0, 2), home("c", "symmetric")]).whyConnected("a1", "b1"),
+      undefined,
+    );
   });
 
   const PUNCHING = [
@@ -83,7 +91,12 @@ describe("the model", () => {
 });
 
 describe("the verdict", () => {
-  const model = modelOf(SYMMETRIC);
+  // The third site reaches only the first, over IPv6, so it cannot relay.
+  const model = modelOf([
+    home("a", "symmetric", { lan6: "2001:db8:a::/64" }),
+    home("b", "symmetric"),
+    home("c", "symmetric", { lan6: "2001:db8:c::/64" }),
+  ]);
   const pod = (node: string) => ({ node, address: "10.244.0.2", isPod: true });
   const path = (from: string, to: string, failure?: string): ProbedPath => {
     return { name: `${from} -> ${to}`, from: pod(from), to: pod(to), failure };

@@ -10,6 +10,7 @@ import type {
   TunnelVerdict,
 } from "../../../status/cluster/index.ts";
 import { groupBy } from "../../../status/doctor/index.ts";
+import { relayGroupKey, relayMessage } from "../../../status/index.ts";
 import type { Palette } from "../../output/terminal.ts";
 import { count, paragraphs, table, wrap } from "../../output/text.ts";
 
@@ -46,6 +47,7 @@ export function statusText(status: ClusterStatus, options: TextOptions): string[
     peerTable(status.peers, options),
     tunnelTable(status, options),
     brokenPathNotes(status, options),
+    relayNotes(status, options),
     notes(status, options),
   ];
   return paragraphs(blocks);
@@ -60,6 +62,9 @@ function overview(status: ClusterStatus, options: TextOptions): string[] {
     `Agents:   ${countsText(summary.agents, options)}`,
     `Tunnels:  ${countsText(summary.tunnelVerdicts ?? summary.tunnels, options)}`,
     ...(brokenPaths.length > 0 ? [`Paths:    ${brokenPaths.length} ${stateText("broken", options)}`] : []),
+    ...(status.relaysBlockedBy
+      ? [`Relays:   off, because of the agents on ${names(status.relaysBlockedBy)}`]
+      : []),
     ...(failoverBlockedBy ? [`Failover: off, because of the agents on ${names(failoverBlockedBy)}`] : []),
     ...(status.checkInsNeededBy ? [`Liveness: ${checkInsText(status.checkInsNeededBy)}`] : []),
   ];
@@ -139,7 +144,7 @@ function tunnelTable({ tunnels }: ClusterStatus, options: TextOptions): string[]
       return [
         from.name,
         to.kind === "Peer" ? `peer/${to.name}` : to.name,
-        from.remoteEndpoint ?? (isUnknown ? "?" : "none"),
+        from.relay ? `via ${from.relay}` : (from.remoteEndpoint ?? (isUnknown ? "?" : "none")),
         stateText(stateOf(tunnel), options),
         ageText(handshakeAgeSeconds, Number(isUnknown)),
         ...trafficCells(from.traffic),
@@ -159,6 +164,16 @@ function brokenPathNotes({ brokenPaths = [] }: ClusterStatus, { all }: TextOptio
       ...indented(`Fix: ${fix}`, "  "),
     ];
   });
+  return [...lines, ...moreLine(groups.length - shown.length)];
+}
+
+function relayNotes({ relayedTunnels = [] }: ClusterStatus, { all }: TextOptions): string[] {
+  const groups = groupBy(relayedTunnels, relayGroupKey);
+  const shown = groups.slice(0, all ? undefined : MAX_ROWS);
+  const lines = shown.flatMap((group) => [
+    ...indented(`Relayed: ${relayMessage(group)}`, ""),
+    ...(group[0].isStandby ? [] : indented(`For a direct path: ${group[0].fix}`, "  ")),
+  ]);
   return [...lines, ...moreLine(groups.length - shown.length)];
 }
 

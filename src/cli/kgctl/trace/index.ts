@@ -4,6 +4,7 @@ import { Agents } from "../../../inspection/agents/index.ts";
 import { type Cluster, readMesh, refusal, resolveTerminal } from "../../../inspection/index.ts";
 import { quoted } from "../../../mesh/index.ts";
 import { type Terminal, type Trace, TracedMesh, tracePath } from "../../../mesh/trace/index.ts";
+import { relayedTunnelsOf, uniqueRelayed } from "../../../status/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, UsageError } from "../../framework/errors.ts";
 import { OUTPUT_FLAG, optionalFlag } from "../../framework/flag-types.ts";
@@ -11,14 +12,14 @@ import { palette, withProgress } from "../../output/terminal.ts";
 import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
-import { breaks, type HopReports, traceText } from "./text.ts";
+import { breaks, carries, type HopReports, traceText } from "./text.ts";
 
 const AGENT_TIMEOUT_MS = 3_000;
 
 export const trace = defineAction({
   usage: "FROM TO [FLAGS]",
   description:
-    "FROM and TO are [pod/]NAMESPACE/NAME, [node/]NAME, [peer/]NAME or an IP address. No packet is sent: the hops follow from the routes, firewall rules and allowed IPs that are planned for each host. A hop is marked if an agent reports it as broken. Exit codes: 0 if the plan has a path in both directions; 3 if there is none; 1 for other errors; 2 for invalid arguments.",
+    "FROM and TO are [pod/]NAMESPACE/NAME, [node/]NAME, [peer/]NAME or an IP address. No packet is sent: the hops follow from the routes, firewall rules and allowed IPs that are planned for each host. A hop is marked if an agent reports it as broken or relayed. Exit codes: 0 if the plan has a path in both directions; 3 if there is none; 1 for other errors; 2 for invalid arguments.",
   flags: {
     output: OUTPUT_FLAG,
     via: optionalFlag({
@@ -59,14 +60,18 @@ async function askAboutHops({ request, reply }: Trace, agents: Agents): Promise<
   const reports = await Promise.all(
     [...nodes].map(async (node) => {
       const status = await agents.status(node);
-      const broken = status.ok ? status.value.live?.paths?.broken : undefined;
-      return { node, broken: broken?.map((path) => ({ ...path, from: node })) };
+      const live = status.ok ? status.value.live : undefined;
+      const broken = live?.paths?.broken.map((path) => ({ ...path, from: node }));
+      return { node, broken, relayed: relayedTunnelsOf(node, live) };
     }),
   );
   return {
     brokenPaths: reports
       .flatMap(({ broken = [] }) => broken)
       .filter((path) => hops.some((hop) => breaks(path, hop))),
+    relayedTunnels: uniqueRelayed(reports.flatMap(({ relayed }) => relayed)).filter((tunnel) =>
+      hops.some((hop) => carries(tunnel, hop)),
+    ),
     unchecked: reports.flatMap(({ node, broken }) => (broken === undefined ? node : [])),
   };
 }

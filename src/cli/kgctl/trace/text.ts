@@ -1,7 +1,7 @@
 /** A trace as text. */
 import { type Hop, type Path, placeText, type Trace, type Transport } from "../../../mesh/trace/index.ts";
 import { listOf } from "../../../status/doctor/index.ts";
-import type { ReportedPath } from "../../../status/index.ts";
+import { type RelayedTunnel, type ReportedPath, relayMessage } from "../../../status/index.ts";
 import type { Palette } from "../../output/terminal.ts";
 import { paragraphs, table, wrap } from "../../output/text.ts";
 
@@ -18,6 +18,7 @@ const TRANSPORTS: Readonly<Record<Transport, string>> = {
 /** What the agents on a path know about it. */
 export interface HopReports {
   readonly brokenPaths: readonly ReportedPath[];
+  readonly relayedTunnels: readonly RelayedTunnel[];
   /** The nodes whose agents could not be asked. */
   readonly unchecked: readonly string[];
 }
@@ -28,17 +29,26 @@ export function breaks({ from, to, via = from }: ReportedPath, hop: Hop): boolea
   return ends.includes(`node/${via}`) && ends.includes(`${to.kind.toLowerCase()}/${to.name}`);
 }
 
+export function carries({ from, to }: RelayedTunnel, hop: Hop): boolean {
+  return [hop.from, hop.to].every(({ kind, name }) => kind === "node" && (name === from || name === to));
+}
+
 export function traceText(trace: Trace & HopReports, colours: Palette): string[] {
-  const { from, to, request, reply, symmetric, reachable, brokenPaths, unchecked } = trace;
+  const { from, to, request, reply, symmetric, reachable, brokenPaths, relayedTunnels, unchecked } = trace;
   const end = (place: Trace["from"]) =>
     placeText(place) + (place.name === place.address ? "" : ` (${place.address})`);
   const showsReply = reply !== null && (!symmetric || !reachable);
   const blocks = [
-    [`Planned path from ${end(from)} to ${end(to)}`, ...hopTable(request, brokenPaths, colours)],
-    ...(showsReply ? [["Replies", ...hopTable(reply, brokenPaths, colours)]] : []),
+    [`Planned path from ${end(from)} to ${end(to)}`, ...hopTable(request, trace, colours)],
+    ...(showsReply ? [["Replies", ...hopTable(reply, trace, colours)]] : []),
     wrap(verdict(trace)).map(reachable ? String : colours.red),
     brokenPaths.flatMap(({ from, message }) =>
       wrap(`Broken now: ${from} reports that ${message}.`).map(colours.red),
+    ),
+    relayedTunnels.flatMap((tunnel) =>
+      wrap(
+        `Relayed now: ${relayMessage([tunnel])}. The relay cannot decrypt it. For a direct path: ${tunnel.fix}`,
+      ),
     ),
     unchecked.length === 0 ? [] : wrap(`Could not ask ${listOf(unchecked)} whether these hops work.`),
   ];
@@ -47,14 +57,18 @@ export function traceText(trace: Trace & HopReports, colours: Palette): string[]
 
 function hopTable(
   { hops }: Path,
-  broken: readonly ReportedPath[],
+  { brokenPaths, relayedTunnels }: HopReports,
   { green, red, yellow }: Palette,
 ): string[] {
   if (hops.length === 0) return [];
   const rows = hops.map((hop) => [
     placeText(hop.from),
     placeText(hop.to),
-    TRANSPORTS[hop.transport] + (broken.some((path) => breaks(path, hop)) ? red(" (broken)") : ""),
+    [
+      TRANSPORTS[hop.transport],
+      ...relayedTunnels.flatMap((tunnel) => (carries(tunnel, hop) ? yellow(`via ${tunnel.via}`) : [])),
+      ...(brokenPaths.some((path) => breaks(path, hop)) ? [red("(broken)")] : []),
+    ].join(" "),
     hop.transport === "local" ? "-" : hop.encrypted ? green("yes") : yellow("no"),
     hop.masqueraded ? `${hop.source} (masqueraded)` : hop.source,
     hop.route ?? "-",

@@ -109,6 +109,7 @@ function EndFields({ end }: { end: TunnelEnd }) {
           Handshake: <Figure text={handshakeText(end.handshakeAgeSeconds, isUnknown)} />,
           RTT: <Figure text={rttText(end.rttMs, end.rttAgeSeconds)} />,
           "Sends to": !isUnknown && <Addresses items={[end.remoteEndpoint]} />,
+          Relay: end.relay !== undefined && <Link to={nodeEnd(end.relay)} />,
           ...trafficFields(end.traffic, "Received", "Sent"),
         }}
       />

@@ -15,6 +15,9 @@ const MIN_LINK_MTU = 1280;
 /** Such an error is also expected for jumbo frames, which stop at a tunnel to a public endpoint. */
 const ETHERNET_MTU = 1500;
 
+/** And for exactly the room that a relayed tunnel has: less the IPv4 or IPv6, UDP and WireGuard headers, and padding. */
+const NESTING_BYTES = [60, 80];
+
 const BLOCK = Buffer.alloc(TRANSFER_BYTES, "kilomesh ");
 
 /** Seconds between attempts. */
@@ -39,7 +42,8 @@ export async function probePings(
     const lost = plain.lost + full.lost;
     if (full.rtt !== undefined) return { ok: true, rtt: Math.min(plain.rtt, full.rtt), lost };
     const smaller = reportedMtu(full.reason) ?? size;
-    const isExpected = expectsSmallerMtu || smaller < MIN_LINK_MTU || size > ETHERNET_MTU;
+    const isRelayed = NESTING_BYTES.some((bytes) => smaller === Math.floor((mtu - bytes) / 16) * 16);
+    const isExpected = expectsSmallerMtu || isRelayed || smaller < MIN_LINK_MTU || size > ETHERNET_MTU;
     if (smaller >= size || !isExpected)
       return { ok: false, rtt: plain.rtt, lost, reason: `ping of ${size} bytes: ${full.reason}` };
     size = smaller;

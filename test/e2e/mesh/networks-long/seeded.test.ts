@@ -1,8 +1,9 @@
 /** Many drawn networks. docs/development/testing.md describes the environment variables. */
 import { after, describe, test } from "node:test";
+import { FIRST_RELAY_SEED } from "../../../property/networks/generator.ts";
 import { assertSound, runSeed } from "../networks/seeded.ts";
 
-const { NETWORKS = "12", NETWORKS_SEED = "1", NETWORKS_JOBS = "3" } = process.env;
+const { NETWORKS = "8", NETWORKS_SEED = `1,${FIRST_RELAY_SEED}`, NETWORKS_JOBS = "3" } = process.env;
 
 const SEEDS = NETWORKS_SEED.split(",").flatMap((first) =>
   Array.from({ length: Number(NETWORKS) }, (_, index) => Number(first) + index),
@@ -11,6 +12,7 @@ const SEEDS = NETWORKS_SEED.split(",").flatMap((first) =>
 describe("seeded networks", { concurrency: Number(NETWORKS_JOBS) }, () => {
   const totals = {
     networks: 0,
+    "with a relay": 0,
     "paths working": 0,
     "paths named": 0,
     "paths failed": 0,
@@ -23,6 +25,7 @@ describe("seeded networks", { concurrency: Number(NETWORKS_JOBS) }, () => {
       const outcome = await runSeed(seed);
       t.diagnostic(`${outcome.scenario.description}: ${outcome.working} working, ${outcome.named} named`);
       totals.networks += 1;
+      totals["with a relay"] += Number(outcome.isRelayed);
       totals["paths working"] += outcome.working;
       totals["paths named"] += outcome.named;
       totals["paths failed"] += outcome.faults.length;

@@ -26,6 +26,7 @@ places:
 
 const SYMMETRIC_NAT = `
 name: symmetric NAT
+kg: [--encapsulate=never, --relay=false]
 ends: [pods]
 places:
   - { name: c, lan: 10.1.0.0/24, hosts: [{ name: cloud, public: 203.0.113.11 }] }
@@ -105,13 +106,17 @@ describe("broken paths", { concurrency: true }, () => {
     assert.deepEqual(await network.leaks(), []);
   });
 
-  test("two locations behind symmetric NAT are told how to get a direct path", async (t) => {
+  test("two locations behind symmetric NAT and without relays are told how to get a direct path", async (t) => {
     const network = await start(t, SYMMETRIC_NAT, "pod-cloud -> *");
     await untilBroken(network, "home", ["tunnel cabin both-behind-nat"]);
     await untilBroken(network, "cabin", ["tunnel home both-behind-nat"]);
     const fixes = /Forward a UDP port.*force-endpoint.*public address.*IPv6/;
     assert.match(network.log("home"), fixes);
     assert.match((await onlyFinding(network.lab, "error no-handshake home")).fix, fixes);
+    assert.match(
+      await kgctlOutput(network.lab, "status"),
+      /^Relays: +off, because of the agents on cabin, cloud, home$/m,
+    );
     assert.deepEqual(await network.leaks(), []);
   });
 

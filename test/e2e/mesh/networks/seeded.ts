@@ -39,6 +39,8 @@ const PARALLEL_PINGS = 16;
 export interface Outcome extends Verdict {
   readonly scenario: ScenarioFile;
   readonly leaks: readonly string[];
+  /** Whether a tunnel that carries traffic ran through a relay at the end. */
+  readonly isRelayed: boolean;
   readonly reports: readonly AgentReport[];
 }
 
@@ -55,7 +57,11 @@ export async function runSeed(seed: number): Promise<Outcome> {
     const leaks = (await network.leaks()).filter(
       (packet) => !exposed.some((address) => address.test(packet)),
     );
-    const outcome = { scenario, ...verdict, leaks };
+    const pages = await Promise.all(network.lab.nodes.map(({ name }) => network.page(name, "/status")));
+    const isRelayed = pages.some((page) =>
+      (JSON.parse(page) as StatusPage).live?.tunnels.some(({ relay }) => relay),
+    );
+    const outcome = { scenario, ...verdict, leaks, isRelayed };
     if (!isSound(outcome) || outcome.leaks.length > 0) await saveState(network, `.build/seed-${seed}.log`);
     return outcome;
   } finally {

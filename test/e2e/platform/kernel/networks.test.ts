@@ -1,6 +1,8 @@
 /** The parts of home and cloud networks that depend on IPIP or on kernel WireGuard. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { applyFault } from "../../../../src/lab/index.ts";
+import { assertEncryptedEndToEnd, twoSymmetricNats, untilRelay } from "../../mesh/networks/relays.ts";
 import { Network } from "../../mesh/networks/support.ts";
 
 const DUAL_STACK = `
@@ -44,5 +46,18 @@ test("two leaders find each other's ExternalIP among the endpoint candidates", a
   await network.assertReachable("pod-* -> pod-*");
   assert.match(await network.sh("a1", "ip -d link show kilo0"), /wireguard/);
   assert.match(await network.sh("a1", "wg show kilo0 endpoints"), /\t198\.51\.100\.21:51820\n/);
+  assert.deepEqual(await network.leaks(), []);
+});
+
+test("a relay carries a nested tunnel with strict rp_filter, until a direct path appears", async (t) => {
+  const network = await Network.start(twoSymmetricNats({ more: "ends: [pods]" }), ({ lab }) =>
+    Promise.all(lab.nodes.map((node) => node.run(["sysctl", "-w", "net.ipv4.conf.all.rp_filter=1"]))),
+  );
+  t.after(() => network.stop());
+  await assertEncryptedEndToEnd(network);
+  assert.match(await network.sh("h1", "ip -d link show kilo0"), /wireguard/);
+  await applyFault(network.lab, { fault: "nat-kind", place: "home", kind: "full-cone" });
+  await untilRelay(network, ["h1", "o1"], undefined, 120_000);
+  await network.assertReachable();
   assert.deepEqual(await network.leaks(), []);
 });

@@ -51,27 +51,24 @@ describe("released and current agents", () => {
 
   test("upgrading the rest loses no packet", async () => {
     await rollOut(CURRENT, ["north-2", "south-1"]);
-    // 36eba79 has no failover, which adds to the hosts. It stays off until their state has been compared.
-    await rollOut(CURRENT, ["home-1"], IS_FIRST_RELEASE ? ["--failover=false"] : []);
+    // Relays add to the hosts, and so does failover, which 36eba79 lacks. They stay off until the state has been compared.
+    await rollOut(CURRENT, ["home-1"], ["--relay=false", ...(IS_FIRST_RELEASE ? ["--failover=false"] : [])]);
   });
 
   test("keys, CNI files, links, routes, annotations and Peers are unchanged", async () => {
     assertExtends(await storedState(), stored);
   });
 
-  if (IS_FIRST_RELEASE) {
-    test("turning failover on loses no packet, and only adds to the hosts", async () => {
-      await rollOut(CURRENT, ["home-1"]);
-      assert.notEqual(await lab.host("north-2").run(["wg", "show", "kilo0", "peers"]), "");
-      const { hosts, objects } = await storedState();
-      assertExtends(objects, stored.objects);
-      // The allowed IPs of a remote leader gain its probe address.
-      const entries = (text = "") =>
-        text.split("\n").flatMap((line) => (line.includes("\t") ? line.split(/\s/) : line));
-      for (const [index, host] of hosts.entries())
-        assertIncludes(entries(host), entries(stored.hosts[index]));
-    });
-  }
+  test("turning the new features on loses no packet, and only adds to the hosts", async () => {
+    await rollOut(CURRENT, ["home-1"]);
+    assert.notEqual(await lab.host("north-2").run(["wg", "show", "kilo0", "peers"]), "");
+    const { hosts, objects } = await storedState();
+    assertExtends(objects, stored.objects);
+    // The allowed IPs of a remote leader gain its probe address and those for relays.
+    const entries = (text = "") =>
+      text.split("\n").flatMap((line) => (line.includes("\t") ? line.split(/\s/) : line));
+    for (const [index, host] of hosts.entries()) assertIncludes(entries(host), entries(stored.hosts[index]));
+  });
 
   test("metrics and HTTP routes are still served", async () => {
     const node = lab.host("north-1");

@@ -91,11 +91,15 @@ describe("the example", () => {
     assert.match(home?.endpoint ?? "", /^198\.51\.100\.9:/);
   });
 
-  test("symmetric-nat: both homes reach the cloud, but not each other", async () => {
-    const { looks } = await report("symmetric-nat");
-    const failed = looks.flatMap(({ paths }) => paths.filter(({ ok }) => !ok));
-    assert.equal(failed.length, 8);
-    for (const { from, to } of failed) assert.match(`${from} ${to}`, /home.*cabin|cabin.*home/);
+  test("symmetric-nat: the homes reach each other through the cloud", async () => {
+    const { looks, hosts } = await report("symmetric-nat");
+    assert.deepEqual(
+      looks.flatMap(({ paths }) => paths.filter(({ ok }) => !ok)),
+      [],
+    );
+    const home = hosts.find(({ name }) => name === "home-1");
+    const cabin = home?.wireguard[0]?.peers.find(({ name }) => name === "cabin-1");
+    assert.match(cabin?.endpoint ?? "", /^10\.4\./);
   });
 
   test("small-mtu: full-size packets still get through", async () => {
