@@ -20,6 +20,7 @@ import { convergence } from "./mesh/convergence.ts";
 import { clustersDemo, demo } from "./mesh/demos.ts";
 import { disruptions } from "./mesh/disruptions.ts";
 import { failover } from "./mesh/failover/failover.ts";
+import { relays } from "./mesh/relays/relays.ts";
 import { repairs } from "./mesh/repairs.ts";
 import { processes } from "./meshmesh/processes.ts";
 import { simulation } from "./meshmesh/simulation.ts";
@@ -63,6 +64,7 @@ export const RECORDINGS = [
   { group: "switch", file: "bench/agent/switch/results.json", benchmarks: [leaderSwitch] },
   { group: "failover", file: "bench/mesh/failover/results.json", benchmarks: [failover] },
   { group: "joined-failover", file: "bench/clustermesh/failover/results.json", benchmarks: [joinedFailover] },
+  { group: "relays", file: "bench/mesh/relays/results.json", benchmarks: [relays] },
   { group: "tunnels", file: "bench/traffic/results.json", benchmarks: TUNNELS },
   { group: "in-location", file: "bench/traffic/in-location/results.json", benchmarks: [inLocation] },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },

@@ -39,7 +39,7 @@ const SCENARIO: Scenario = {
   hosts: [{ name: "api", public: "203.0.113.2", role: { kind: "control-plane" } }],
 };
 
-const RAW = { link: "wg-raw", port: 51_999, table: "99", near: "10.99.0.1", far: "10.99.0.2" };
+export const RAW = { link: "wg-raw", port: 51_999, table: "99", near: "10.99.0.1", far: "10.99.0.2" };
 
 const POD_RANGE = "10.244.0.0/16";
 
@@ -93,32 +93,15 @@ class LabTunnels implements Tunnels {
     this.addresses = { raw: RAW.far, mesh: setup.mesh };
   }
 
-  async rawPodStream(seconds: number): Promise<number> {
+  rawPodStream(seconds: number): Promise<number> {
     const { near, far, nearPod, farPod } = this.#setup;
-    const ends = [
-      [near, farPod],
-      [far, nearPod],
-    ] as const;
-    for (const [host, { address }] of ends) {
-      host.signalPids([host.kg?.pid ?? Number.NaN], "SIGSTOP");
-      await host.run([
-        "sh",
-        "-ec",
-        `nft delete table inet kilomesh; ip rule add pref 100 to ${address} lookup ${RAW.table}`,
-      ]);
-    }
-    const rate = await this.podStream(seconds);
-    for (const [host] of ends) {
-      await host.run(["ip", "rule", "del", "pref", "100"]);
-      host.signalPids([host.kg?.pid ?? Number.NaN], "SIGCONT");
-      const isRestored = async () =>
-        (await host.execute(["nft", "list", "table", "inet", "kilomesh"])).status === 0;
-      if (!(await pollUntil(isRestored, { timeoutMs: TIMEOUT_MS, intervalMs: 100 })))
-        throw new Error(`${host.name} did not restore its firewall`);
-    }
-    // The agents' repair goes on after the table is back, and must not compete with the next stream.
-    await sleep(1_500);
-    return rate;
+    return withoutMesh(
+      [
+        [near, farPod.address],
+        [far, nearPod.address],
+      ],
+      () => this.podStream(seconds),
+    );
   }
 
   podStream(seconds: number): Promise<number> {
@@ -143,6 +126,33 @@ class LabTunnels implements Tunnels {
   }
 }
 
+/** Measures while each host's agent is frozen, its firewall is removed, and one address takes the raw tunnel. */
+export async function withoutMesh(
+  ends: readonly (readonly [LabHost, string])[],
+  measure: () => Promise<number>,
+): Promise<number> {
+  for (const [host, address] of ends) {
+    host.signalPids([host.kg?.pid ?? Number.NaN], "SIGSTOP");
+    await host.run([
+      "sh",
+      "-ec",
+      `nft delete table inet kilomesh; ip rule add pref 100 to ${address} lookup ${RAW.table}`,
+    ]);
+  }
+  const rate = await measure();
+  for (const [host] of ends) {
+    await host.run(["ip", "rule", "del", "pref", "100"]);
+    host.signalPids([host.kg?.pid ?? Number.NaN], "SIGCONT");
+    const isRestored = async () =>
+      (await host.execute(["nft", "list", "table", "inet", "kilomesh"])).status === 0;
+    if (!(await pollUntil(isRestored, { timeoutMs: TIMEOUT_MS, intervalMs: 100 })))
+      throw new Error(`${host.name} did not restore its firewall`);
+  }
+  // The agents' repair goes on after the table is back, and must not compete with the next stream.
+  await sleep(1_500);
+  return rate;
+}
+
 function podOf(pods: readonly Pod[], host: LabHost): Pod {
   const pod = pods.find((candidate) => candidate.host === host.name);
   if (pod === undefined) throw new Error(`there is no pod on ${host.name}`);
@@ -161,7 +171,7 @@ async function connectRaw(
 }
 
 /** Returns the link's public key. */
-async function makeLink(host: LabHost, wireguard: Tunnels["wireguard"]): Promise<string> {
+export async function makeLink(host: LabHost, wireguard: Tunnels["wireguard"]): Promise<string> {
   const { link, port } = RAW;
   if (wireguard === "kernel") await host.run(["ip", "link", "add", link, "type", "wireguard"]);
   else await host.startDaemon("wg-raw", ["wireguard-go", "-f", link], { LOG_LEVEL: "silent" });
