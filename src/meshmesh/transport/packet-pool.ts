@@ -46,7 +46,7 @@ export function createPacketPool(clock: Clock, limits: Limits) {
     const connection: Connection = { socket, waiting: [], unconfirmedBytes: 0 };
     const fail = (message: string) => drop(key, connection, new Error(message));
     socket.on("error", (error: NodeJS.ErrnoException) =>
-      fail(error.code === "ECONNRESET" ? NOT_CONFIRMED : error.message),
+      fail(error.code === "ECONNRESET" || error.code === "EPIPE" ? NOT_CONFIRMED : error.message),
     );
     socket.on("end", () => fail(NOT_CONFIRMED));
     socket.on("data", (answers: Uint8Array) => {
