@@ -41,7 +41,7 @@ export interface FailoverView {
   /** May be empty on a node that is not a gateway. */
   readonly remote: readonly SegmentView[];
   readonly witnesses: readonly Witness[];
-  /** This node needs a relay for more locations than its leader does, so its rank is no reason to take over. */
+  /** This node needs relays for more locations than its leader does. It then does not take over merely as the preferred gateway. */
   readonly hasLongerPaths?: boolean | undefined;
   /** Nodes that exist but are out of the mesh, for example stale ones. Their claims are kept. */
   readonly absent?: ReadonlySet<string> | undefined;

@@ -77,7 +77,7 @@ export function moveChange(
   };
 }
 
-/** The key of that temporary peer. It spells out its purpose, so nobody has the private key. */
+/** The public key of the temporary peer that mutes a relay address. Its bytes are readable text, so nobody has a private key for it. */
 export function mutingKey(address: Address): PublicKey {
   const key = Buffer.alloc(32, "kilomesh: muted ");
   key.set(addressToBytes(address), 15);

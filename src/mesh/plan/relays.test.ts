@@ -21,7 +21,7 @@ import type { Plan } from "./plan.ts";
 
 type Sketch = Partial<NodeSketch> & { readonly use?: string };
 
-/** The letter is the location. Nodes in `h` and `o` are behind NAT. */
+/** The first letter of the name is the node's location. Nodes in `h` and `o` are behind NAT. */
 function nodeOf(name: string, { use, ...sketch }: Sketch = {}) {
   const [site, number] = [name.charCodeAt(0) - 96, Number(name[1])];
   const internal = `10.${100 + site}.0.${number}`;

@@ -190,7 +190,7 @@ function reachOf({ endpoints, externalEndpoints, hasForcedEndpoint }: ReadyNode)
   return (families.includes(4) ? 2 : 0) + (families.includes(6) ? 1 : 0);
 }
 
-/** The key decides, so that a relay usually keeps its block when others come and go. Removes the block from `free`. */
+/** Picks a block by a hash of the node's public key, and removes it from `free`. So a relay usually keeps its block when others change. */
 function takeBlock({ publicKey }: ReadyNode, free: Prefix[]): Prefix {
   const weight = (block: Prefix) => hashText(`${block.text} ${publicKey}`);
   const block = free.reduce((best, each) => (weight(each) > weight(best) ? each : best));
