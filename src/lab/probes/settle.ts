@@ -29,12 +29,14 @@ const PATH_ATTEMPT_MS = 15_000;
  * Waits until the agents on these nodes are ready, know each other and agree on the leaders, their standbys
  * are ready, no handover is due, the paths work, and no host has changed for a second. Leave out nodes that
  * are down on purpose.
- * @throws LabError `timeout`, with everything that was still to happen
+ * @throws LabError `timeout`, with everything that was still to happen; `missing` without nodes
  */
 export async function waitUntilSettled(
   nodes: readonly LabHost[],
   options: SettleOptions = {},
 ): Promise<void> {
+  // `lab.nodes` is empty if the hosts have no roles, as in a real cluster. Nothing would then be waited for.
+  if (nodes.length === 0) throw new LabError("missing", "cannot wait for a mesh: it has no nodes");
   const { timeout = TIMEOUT_MS, signal } = options;
   const names = new Set(nodes.map(({ resolved }) => resolved.spec.cluster));
   const clusters = [...names].map((name) => nodes.filter(({ resolved }) => resolved.spec.cluster === name));

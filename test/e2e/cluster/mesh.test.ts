@@ -346,7 +346,7 @@ describe("the mesh in a real cluster", () => {
 
   /** A handover can lose packets, so it must not fall into a test that allows no loss. */
   function settle(): Promise<void> {
-    return waitUntilSettled(lab.nodes, { leaders: ["north-1"], paths: [], timeout: 180_000 });
+    return waitUntilSettled(cluster.hosts, { leaders: ["north-1"], paths: [], timeout: 180_000 });
   }
 
   async function serviceUrl(): Promise<string> {
