@@ -35,7 +35,8 @@ export async function waitUntilSettled(
   nodes: readonly LabHost[],
   options: SettleOptions = {},
 ): Promise<void> {
-  // `lab.nodes` is empty if the hosts have no roles, as in a real cluster. Nothing would then be waited for.
+  // An empty list would count as settled at once. `lab.nodes` is empty in tests with real kubelets, which must
+  // pass their hosts instead.
   if (nodes.length === 0) throw new LabError("missing", "cannot wait for a mesh: it has no nodes");
   const { timeout = TIMEOUT_MS, signal } = options;
   const names = new Set(nodes.map(({ resolved }) => resolved.spec.cluster));
