@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { parseAddress } from "../ip/index.ts";
 import { K1, NOW } from "../mesh/fixtures.test-kit.ts";
 import { HandshakeTracker } from "./handshakes.ts";
 
@@ -32,6 +33,30 @@ describe("HandshakeTracker", () => {
     assert.deepEqual([more, found.at(-1)?.isWaiting], [[], false]);
     assert.equal(check(20, NOW + 20).success, "the tunnel is up: handshake with a1");
     assert.equal(check(21, NOW + 20).success, undefined);
+  });
+
+  it("gives up a learned endpoint only after data to it has gone unanswered for 12 s", () => {
+    const strandedAt = (port: number, sentPerPoll: number, receivedPerPoll: number) => {
+      const handshakes = new HandshakeTracker();
+      const leaders = [{ name: "a1", publicKey: K1, endpoint: "192.0.2.1:51820" }];
+      return [0, 5, 10, 15, 20, 25].find((seconds, polls) => {
+        const peer = {
+          publicKey: K1,
+          allowedIPs: [],
+          endpoint: { kind: "address", address: parseAddress("192.0.2.1") ?? assert.fail(), port } as const,
+          persistentKeepalive: 10,
+          latestHandshake: NOW,
+          receivedBytes: polls * receivedPerPoll,
+          sentBytes: polls * sentPerPoll,
+        };
+        const device = { listenPort: 1, peers: [peer] };
+        return handshakes.check(leaders, device, NOW + seconds, seconds * 1_000).stranded.includes(K1);
+      });
+    };
+    assert.equal(strandedAt(4000, 1_000, 0), 20);
+    assert.equal(strandedAt(4000, 1_000, 32), undefined, "it answers");
+    assert.equal(strandedAt(4000, 32, 0), undefined, "keepalives get no answer");
+    assert.equal(strandedAt(51820, 1_000, 0), undefined, "it is the planned one");
   });
 
   it("explains a leader without an endpoint", () => {

@@ -1,5 +1,6 @@
 /** Decides from a device's handshakes what to tell the user, and which leaders to contact again. Pure. */
-import { type DeviceStatus, isSessionAlive, type PublicKey } from "../wireguard/index.ts";
+import { recordReading, type TunnelRecords } from "../health/index.ts";
+import { type DeviceStatus, formatEndpoint, isSessionAlive, type PublicKey } from "../wireguard/index.ts";
 import type { Leader } from "./plan.ts";
 import { abbreviate } from "./report.ts";
 
@@ -10,17 +11,24 @@ import { abbreviate } from "./report.ts";
 const RETRY_MS = 1_000;
 const MAX_RETRIES = 4;
 
-/** Covers the retries, and one of WireGuard's own. */
+/** Covers the retries and one of WireGuard's own, and the 10 s within which WireGuard answers data. */
 const TIMEOUT_MS = 12_000;
 
 interface Entry {
   state: "waiting" | "up" | "down";
   readonly since: number;
   retries: number;
+  /** Since when packets to an endpoint other than the planned one have gone unanswered. */
+  strandedSince?: number | undefined;
 }
 
 export interface HandshakeFindings {
   readonly retry: readonly PublicKey[];
+  /**
+   * Leaders that must return to their planned endpoint. A late packet from a leader's old endpoint moves the tunnel back
+   * there, and this machine's NAT then drops the packets from the new one.
+   */
+  readonly stranded: readonly PublicKey[];
   /** Set if a tunnel has come up since the last check. */
   readonly success: string | undefined;
   readonly warnings: readonly string[];
@@ -30,14 +38,17 @@ export interface HandshakeFindings {
 
 export class HandshakeTracker {
   #entries = new Map<PublicKey, Entry>();
+  #records: TunnelRecords = new Map();
 
   /** @param now Unix seconds @param elapsed monotonic milliseconds */
   check(leaders: readonly Leader[], device: DeviceStatus, now: number, elapsed: number): HandshakeFindings {
     const peers = new Map(device.peers.map((peer) => [peer.publicKey, peer]));
     const entries = new Map<PublicKey, Entry>();
     const retry: PublicKey[] = [];
+    const stranded: PublicKey[] = [];
     const up: string[] = [];
     const failed: Leader[] = [];
+    this.#records = recordReading(this.#records, device.peers, elapsed, now);
     for (const leader of leaders) {
       const { name, publicKey } = leader;
       const peer = peers.get(publicKey);
@@ -49,6 +60,7 @@ export class HandshakeTracker {
       if (entry === undefined || (entry.state === "up" && !isUp))
         entry = { state: "waiting", since: elapsed, retries: 0 };
       entries.set(publicKey, entry);
+      if (this.#isStranded(leader, entry, elapsed)) stranded.push(publicKey);
       const waited = elapsed - entry.since;
       if (isUp) {
         if (entry.state !== "up") up.push(name);
@@ -64,10 +76,19 @@ export class HandshakeTracker {
     this.#entries = entries;
     return {
       retry,
+      stranded,
       success: up.length > 0 ? `the tunnel is up: handshake with ${abbreviate(up)}` : undefined,
       warnings: failureWarnings(failed),
       isWaiting: [...entries.values()].some(({ state }) => state === "waiting"),
     };
+  }
+
+  #isStranded({ publicKey, endpoint }: Leader, entry: Entry, elapsed: number): boolean {
+    const record = this.#records.get(publicKey);
+    const hasRoamed = endpoint && record?.endpoint && formatEndpoint(record.endpoint) !== endpoint;
+    const isSilent = hasRoamed && record.state === "unanswered";
+    entry.strandedSince = isSilent ? (entry.strandedSince ?? elapsed) : undefined;
+    return elapsed - (entry.strandedSince ?? elapsed) >= TIMEOUT_MS;
   }
 }
 

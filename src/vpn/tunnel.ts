@@ -137,6 +137,11 @@ export class Tunnel {
       // Endpoints that this change removed no longer have to be routed around.
       if (changes.device !== undefined) this.#queue.addAfter(1_000, "link");
     }
+    const moved = changes.device?.peers.filter((peer) => peer.kind === "update" && peer.endpoint) ?? [];
+    await this.#contactAtPlannedEndpoint(
+      moved.map(({ publicKey }) => publicKey),
+      signal,
+    );
     await this.#handleMove(host, signal);
     if (failures[0] !== undefined) throw new VpnError(failures[0].message);
     this.#lastFailure = undefined;
@@ -189,7 +194,15 @@ export class Tunnel {
     if (found.success !== undefined) report("info", found.success);
     for (const warning of found.warnings) report("warn", warning);
     if (found.retry.length > 0) await link.device.renew(found.retry, signal);
+    await this.#contactAtPlannedEndpoint(found.stranded, signal);
     this.#queue.addAfter(found.isWaiting ? POLL_MS.waiting : POLL_MS.settled, "handshakes");
+  }
+
+  /** The packet also opens this machine's NAT for packets from that endpoint. */
+  async #contactAtPlannedEndpoint(leaders: readonly PublicKey[], signal: AbortSignal): Promise<void> {
+    for (const { publicKey, endpoint } of this.#applied?.peers ?? [])
+      if (endpoint !== undefined && leaders.includes(publicKey))
+        await this.#options.link.device.move({ publicKey, endpoint, hasSession: true }, signal);
   }
 
   async #nameGateways(signal: AbortSignal): Promise<void> {

@@ -54,13 +54,19 @@ describe("TunnelMonitor", () => {
   /** Applies a plan with this device. */
   function track(
     device: DeviceConfig | undefined,
-    applied: { addressChanged?: boolean; moved?: PublicKey } = {},
+    applied: { addressChanged?: boolean; moved?: PublicKey; listenPort?: number } = {},
   ) {
-    const { addressChanged = false, moved } = applied;
+    const { addressChanged = false, moved, ...port } = applied;
     const plan = planHost(planInput("a2"));
     const mesh = device && plan.state.mesh && { ...plan.state.mesh, device };
     const peers = moved ? [{ kind: "update", publicKey: moved, endpoint: endpointAt(9) } as const] : [];
-    const changes = { setRoutes: [], removeRoutes: [], addRules: [], removeRules: [], device: { peers } };
+    const changes = {
+      setRoutes: [],
+      removeRoutes: [],
+      addRules: [],
+      removeRules: [],
+      device: { peers, ...port },
+    };
     monitor.track({ ...plan, state: { ...plan.state, mesh } }, { changes, addressChanged });
   }
 
@@ -85,6 +91,12 @@ describe("TunnelMonitor", () => {
 
   it("announces a new local address to every peer once", async () => {
     track(CONNECTED, { addressChanged: true });
+    await clock.advance(5_000);
+    assert.deepEqual(announced, [[key(1), key(2)]]);
+  });
+
+  it("announces a new port to every peer once", async () => {
+    track(CONNECTED, { listenPort: 51999 });
     await clock.advance(5_000);
     assert.deepEqual(announced, [[key(1), key(2)]]);
   });

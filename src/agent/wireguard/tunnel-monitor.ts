@@ -163,8 +163,12 @@ export class TunnelMonitor {
     const peers = state.mesh?.device.peers.filter(({ publicKey }) => !stale.has(publicKey)) ?? [];
     this.#tryEndpoints(planned.track(peers, inboundOnlyPeers, topology, this.#deps.clock.elapsed(), stale));
     if (applied.changes?.mesh?.create) planned.restartHandshakes();
-    // Otherwise the peers use the old address until the annotation is updated or they miss replies for 15 s.
-    if (applied.addressChanged) for (const publicKey of planned.knowing) this.#toAnnounce.add(publicKey);
+    // Otherwise the peers use the old endpoint until the annotation is updated or they miss replies for 15 s.
+    // A device that gets its key too is new, and has no session to keep.
+    const { listenPort, privateKey } = applied.changes?.device ?? {};
+    const portChanged = listenPort !== undefined && privateKey === undefined;
+    if (applied.addressChanged || portChanged)
+      for (const publicKey of planned.knowing) this.#toAnnounce.add(publicKey);
     for (const change of applied.changes?.device?.peers ?? [])
       if (change.kind === "update" && change.endpoint !== undefined) this.#openNatFor(change.publicKey);
     this.#requestPoll(0);

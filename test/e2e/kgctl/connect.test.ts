@@ -46,6 +46,10 @@ const ECHO_SERVER = `require("net").createServer((s) => s.on("error", () => {}).
 const ECHO_CLIENT = `const s = require("net").connect(7000, process.argv[1]);
 s.on("data", () => { console.log(Date.now()); setTimeout(() => s.write("x"), 50); }).on("close", () => process.exit(1)).write("x")`;
 
+/** A stream to which the receiver sends nothing back. */
+const UDP_SOURCE = `const s = require("dgram").createSocket("udp4"); setInterval(() => s.send("x", 7001, process.argv[1]), 5)`;
+const UDP_SINK = `require("dgram").createSocket("udp4").once("message", () => console.log("received")).bind(7001)`;
+
 describe("kgctl connect", () => {
   let lab: Lab;
   let pods: Pod[];
@@ -70,6 +74,7 @@ describe("kgctl connect", () => {
   after(() => lab?.stop());
 
   afterEach(async () => {
+    await Promise.all([laptop.stopRuns(), desktop.stopRuns()]);
     let found: unknown;
     // A wireguard-go that has exited is listed until it is reaped.
     await eventually(
@@ -82,7 +87,7 @@ describe("kgctl connect", () => {
     assert.deepEqual(await peers(), []);
   });
 
-  test("keeps a TCP connection through a leader change, an API outage and a crash of wireguard-go", async () => {
+  test("keeps a TCP connection through a leader change, an API outage and a crash of wireguard-go", async (t) => {
     const run = await laptop.connect("--log-level=debug", "--resync-period=200ms");
     assert.deepEqual(await peers(), ["laptop 10.10.10.10/32"]);
     for (const { address } of pods) await laptop.reaches(address);
@@ -130,6 +135,7 @@ describe("kgctl connect", () => {
     const changes = () => run.output().match(/^configured /gm)?.length;
     const before = changes();
     const heal = await applyFault(lab, { fault: "api-away" });
+    t.after(heal);
     await run.says(/keeping the tunnel as it is/);
     await echoes();
     await echoes();
@@ -144,6 +150,31 @@ describe("kgctl connect", () => {
     await laptop.reaches(podOn("south-1").address);
     assert.ok(client.running);
     await Promise.all([client.kill(), server.kill()]);
+    assert.equal(await run.stop("SIGINT"), 0, run.output());
+  });
+
+  test("follows a leader to a new port while packets still arrive from the old one", async () => {
+    const run = await laptop.connect("--log-level=debug");
+    const pod = podOn("south-1");
+    await laptop.reaches(pod.address);
+    const sink = await laptop.host.startDaemon("sink", ["node", "-e", UDP_SINK]);
+    const command = ["node", "-e", UDP_SOURCE, "10.10.10.10"];
+    const source = await Daemon.start({ name: "udp", target: pod.target, command, log: lab.file("udp") });
+    await eventually(run.output, () => sink.tail(1) === "received");
+
+    // The laptop learns of the port before the agent starts to use it.
+    const resume = await applyFault(lab, { fault: "pause", host: "south-1", process: "kg" });
+    const before = run.output();
+    const annotations = { "kilo.squat.ai/force-endpoint": "203.0.113.3:51998" };
+    await lab.controlPlane.patchNode("south-1", { metadata: { annotations } });
+    await eventually(run.output, () => run.output().slice(before.length).includes("configured"));
+    await resume();
+    await eventually(
+      run.output,
+      async () => (await lab.host("south-1").run(["wg", "show", "kilo0", "listen-port"])).trim() === "51998",
+    );
+    await laptop.reaches(pod.address);
+    await Promise.all([source.kill(), sink.kill()]);
     assert.equal(await run.stop("SIGINT"), 0, run.output());
   });
 

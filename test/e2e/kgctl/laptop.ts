@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Daemon } from "../../../src/lab/hosts/daemon.ts";
 import { type Lab, type LabHost, scaledTimeout } from "../../../src/lab/index.ts";
 import { KGCTL } from "./support.ts";
 
@@ -18,7 +19,7 @@ export class Laptop {
   readonly kubeconfig: string;
   /** The program to run. */
   kgctl = KGCTL;
-  #runs = 0;
+  readonly #runs: Daemon[] = [];
 
   constructor(lab: Lab, name: string) {
     this.host = lab.host(name);
@@ -32,14 +33,14 @@ export class Laptop {
 
   /** @param prefix a command that runs kgctl */
   async connectWith(prefix: readonly string[], ...args: string[]) {
-    this.#runs += 1;
     const daemon = await this.host.startDaemon(
-      `connect-${this.#runs}`,
+      `connect-${this.#runs.length + 1}`,
       [...prefix, this.kgctl, "connect", ...args],
       {
         KUBECONFIG: this.kubeconfig,
       },
     );
+    this.#runs.push(daemon);
     const output = () => readFileSync(daemon.log, "utf8");
     const says = (pattern: RegExp) =>
       eventually(
@@ -52,6 +53,14 @@ export class Laptop {
       return daemon.ended;
     };
     return { output, says, stop };
+  }
+
+  /** Ends the runs that a failed test has left, so that the next tests do not fail because of them. */
+  async stopRuns(): Promise<void> {
+    for (const daemon of this.#runs.filter(({ running }) => running)) {
+      daemon.signal("SIGINT");
+      await daemon.ended;
+    }
   }
 
   /** Runs a command that must fail, and returns its message. */
