@@ -99,6 +99,23 @@ iptables:
   # mounts the host's /run/xtables.lock into the agents.
   forwardRules: false
 
+networkPolicy:
+  # Enforce NetworkPolicies with kube-router's policy controller. Leave it off where something else enforces them, as
+  # k3s and Cilium do. Its pods are placed like the agents. See docs/operate/network-policies.md.
+  enabled: false
+  # Image of kube-router.
+  image: docker.io/cloudnativelabs/kube-router:v2.11.1
+  # `IPv4`, `IPv6` or both. Empty means the families of `mesh.serviceCIDRs`, or else IPv4. Pod traffic in another family
+  # is not filtered. kube-router starts only on Nodes that have an address of each family.
+  ipFamilies: []
+  # TCP port for health checks.
+  port: 20244
+  # Extra flags for kube-router, for example `["--netpol-default-deny"]`.
+  extraArgs: []
+  # Resources of each kube-router pod.
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+
 migration:
   # Install beside a running Kilo, so that `kgctl migrate` can replace it node by node. This mounts the host's
   # /run/xtables.lock into the agents, which remove Kilo's iptables rules. See docs/start/from-kilo.md.

@@ -33,6 +33,19 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: kilomesh-0.1.0
 ---
+# Source: kilomesh/templates/network-policy.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: net-policies
+  namespace: mesh
+  labels:
+    app.kubernetes.io/component: network-policy
+    app.kubernetes.io/instance: net
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: kube-router
+    helm.sh/chart: kilomesh-0.1.0
+---
 # Source: kilomesh/templates/webhook.yaml
 # The webhook's permissions. A test compares them with WEBHOOK_ACCESS in src/api/permissions.ts.
 apiVersion: v1
@@ -650,6 +663,25 @@ rules:
   - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [list, watch]}
   - {apiGroups: [kilo.squat.ai], resources: [peers/status], verbs: [patch]}
 ---
+# Source: kilomesh/templates/network-policy.yaml
+# kube-router waits for its caches of Services and EndpointSlices, and in older versions Endpoints, although its policy
+# controller does not use them.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: net-policies
+  labels:
+    app.kubernetes.io/component: network-policy
+    app.kubernetes.io/instance: net
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: kube-router
+    helm.sh/chart: kilomesh-0.1.0
+rules:
+  - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
+  - {apiGroups: [""], resources: [endpoints, namespaces, pods, services], verbs: [list, watch]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
+  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list, watch]}
+---
 # Source: kilomesh/templates/webhook.yaml
 # Lets the webhook set the caBundle of its own configuration, and warn of duplicate public keys.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -684,6 +716,21 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: net}
 subjects:
   - {kind: ServiceAccount, name: net, namespace: mesh}
+---
+# Source: kilomesh/templates/network-policy.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: net-policies
+  labels:
+    app.kubernetes.io/component: network-policy
+    app.kubernetes.io/instance: net
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: kube-router
+    helm.sh/chart: kilomesh-0.1.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: net-policies}
+subjects:
+  - {kind: ServiceAccount, name: net-policies, namespace: mesh}
 ---
 # Source: kilomesh/templates/webhook.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -990,6 +1037,104 @@ spec:
         # For IPv6 forwarding. The container's own /proc/sys is read-only.
         - name: net-sysctls
           hostPath: {path: /proc/sys/net, type: Directory}
+---
+# Source: kilomesh/templates/network-policy.yaml
+# Runs only kube-router's NetworkPolicy controller. Stopping or replacing it leaves its iptables rules in place.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: net-policies
+  namespace: mesh
+  labels:
+    app.kubernetes.io/component: network-policy
+    app.kubernetes.io/instance: net
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: kube-router
+    helm.sh/chart: kilomesh-0.1.0
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: network-policy
+      app.kubernetes.io/instance: net
+      app.kubernetes.io/name: kube-router
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxUnavailable: 3
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/component: network-policy
+        app.kubernetes.io/instance: net
+        app.kubernetes.io/name: kube-router
+        c: d
+      annotations:
+        a: b
+    spec:
+      serviceAccountName: net-policies
+      hostNetwork: true
+      dnsPolicy: Default
+      priorityClassName: system-node-critical
+      imagePullSecrets:
+        - name: registry
+      nodeSelector:
+        kubernetes.io/os: linux
+      tolerations:
+        - operator: Exists
+      securityContext:
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: kube-router
+          image: docker.io/cloudnativelabs/kube-router:v2.11.1
+          args:
+            - --run-firewall=true
+            - --run-router=false
+            - --run-service-proxy=false
+            - --hostname-override=$(NODE_NAME)
+            - --enable-ipv4=true
+            - --enable-ipv6=false
+            - --service-cluster-ip-range=10.96.0.0/12
+            - --health-port=20244
+            - "--netpol-default-deny"
+          env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            # With --master instead, older versions of kube-router ignore the service account's token and CA.
+            - {name: KUBERNETES_SERVICE_HOST, value: "192.0.2.1"}
+            - {name: KUBERNETES_SERVICE_PORT, value: "6443"}
+          ports:
+            - {name: health, containerPort: 20244, protocol: TCP}
+          readinessProbe:
+            httpGet: {path: /healthz, port: health}
+            periodSeconds: 5
+          livenessProbe:
+            httpGet: {path: /healthz, port: health}
+            # It is unhealthy until it has filled its caches, for which it allows a minute.
+            initialDelaySeconds: 60
+            periodSeconds: 20
+            timeoutSeconds: 5
+            failureThreshold: 5
+          resources:
+            requests:
+              cpu: 10m
+              memory: 64Mi
+          securityContext:
+            runAsUser: 0
+            privileged: false
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: false
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
+            seLinuxOptions: {type: spc_t, level: s0}
+            capabilities:
+              drop: [ALL]
+              # For iptables and ipset.
+              add: [NET_ADMIN, NET_RAW]
+          volumeMounts:
+            - {name: xtables-lock, mountPath: /run/xtables.lock}
+      volumes:
+        # iptables-legacy replaces whole tables, so all writers must hold this lock.
+        - name: xtables-lock
+          hostPath: {path: /run/xtables.lock, type: FileOrCreate}
 ---
 # Source: kilomesh/templates/tunnel.yaml
 # Runs wireguard-go on nodes without kernel WireGuard, and idles on the others.

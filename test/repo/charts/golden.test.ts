@@ -32,6 +32,7 @@ const GOLDEN_FILES: Readonly<Record<string, Rendering>> = {
       nodeSelector: { "kubernetes.io/os": "linux" },
       podAnnotations: { a: "b" },
       podLabels: { c: "d" },
+      networkPolicy: { enabled: true, extraArgs: ["--netpol-default-deny"] },
       webhook: { enabled: true, replicas: 2 },
       accept: { "cluster-b": ["10.2.0.0/16", "10.200.1.0/24"], "cluster-c": [], no: ["10.3.0.0/16"] },
       podMonitor: { enabled: true, labels: { release: "prometheus" } },
