@@ -25,6 +25,8 @@ export interface HostReport {
   readonly silentPods?: readonly string[] | undefined;
   /** Pods are attached, and some have used the network, but none answered. */
   readonly arePodsSilent?: boolean | undefined;
+  /** The families in which packets between pods on the bridge bypass iptables. Absent if the agent is too old. */
+  readonly unfilteredFamilies?: readonly (4 | 6)[] | undefined;
   /** Why the kernel could not be asked. */
   readonly error?: string | undefined;
 }

@@ -21,10 +21,11 @@ interface Sketch {
   readonly rules?: readonly object[];
   readonly answer?: (query: RouteQuery) => RouteAnswer | false;
   readonly dropped?: readonly string[];
+  readonly filters?: boolean;
 }
 
 /** b1 is the only node of its location, with the pods 10.244.2.0/24. a1 leads the other. */
-async function faultsOfB1({ links = [], routes = [], rules = [], answer, dropped = [] }: Sketch) {
+function checkB1({ links = [], routes = [], rules = [], answer, dropped = [], filters = true }: Sketch) {
   const planned = ({ target }: RouteQuery) => ({
     table: 254,
     link: target.text.startsWith("10.244.2.") ? INDEX.bridge : INDEX.kilo0,
@@ -50,13 +51,21 @@ async function faultsOfB1({ links = [], routes = [], rules = [], answer, dropped
     }),
     route: (queries: readonly RouteQuery[]) => queries.map((query) => answer?.(query) || planned(query)),
     forwardsFrom: () => true,
+    filtersBridge: () => filters,
     barrierDrops: async () => dropped.map(address),
   } as unknown as HostInspector;
   const names = new LinkRoles({ mesh: "kilo0", private: "eth0" });
-  return (await checkHost(plan("b1", { nodes: twoLocations() }), names, host)).faults;
+  return checkHost(plan("b1", { nodes: twoLocations() }), names, host);
 }
 
+const faultsOfB1 = async (sketch: Sketch) => (await checkB1(sketch)).faults;
+
 describe("checkHost", () => {
+  it("reports the pods' families whose bridged packets bypass iptables", async () => {
+    assert.deepEqual((await checkB1({})).unfilteredFamilies, []);
+    assert.deepEqual((await checkB1({ filters: false })).unfilteredFamilies, [4]);
+  });
+
   it("finds nothing if every packet takes its planned link", async () => {
     assert.deepEqual(await faultsOfB1({}), []);
   });

@@ -2,7 +2,7 @@
 import { type Address, containsAddress, containsPrefix, isLocal } from "../../ip/index.ts";
 import type { HostInspector, HostRouting, LinkNames, RouteQuery } from "../../linux/index.ts";
 import { groupBy, type Plan } from "../../mesh/index.ts";
-import { type HostFault, listOf } from "../../status/index.ts";
+import { type HostFault, type HostReport, listOf } from "../../status/index.ts";
 import { type RouteCause, routeCause } from "./route-causes.ts";
 import { type Place, podBridge, type SamplePacket, samplePackets } from "./route-samples.ts";
 
@@ -16,6 +16,7 @@ export interface KernelFindings {
   readonly faults: readonly HostFault[];
   /** The number of pods on the bridge. 0 if the CNI uses none. */
   readonly attachedPods: number;
+  readonly unfilteredFamilies: HostReport["unfilteredFamilies"];
 }
 
 /**
@@ -49,6 +50,9 @@ export async function checkHost(
     lookups: lookups.length,
     faults: faults.slice(0, MAX_FAULTS),
     attachedPods: routing.links.filter(({ master }) => bridge && master === bridge.index).length,
+    unfilteredFamilies: (plan.topology.ownNode?.podCIDRs ?? []).flatMap(({ family }) =>
+      bridge && !host.filtersBridge(bridge.name, family) ? family : [],
+    ),
   };
 }
 

@@ -121,6 +121,7 @@ const PROBE = object({
       }),
       pods: list(text, { maxItems: 100 }),
       silentPods: optional(list(text, { maxItems: 100 })),
+      unfilteredFamilies: optional(list(number, { maxItems: 2 })),
       error: optional(text),
     }),
   ),

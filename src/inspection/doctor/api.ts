@@ -34,14 +34,6 @@ const SUBJECT_ACCESS_REVIEWS: Resource = {
   namespaced: false,
 };
 
-const NETWORK_POLICIES: Resource = {
-  group: "networking.k8s.io",
-  version: "v1",
-  plural: "networkpolicies",
-  kind: "NetworkPolicy",
-  namespaced: true,
-};
-
 /** Each method yields nothing if its request fails, and `failures` then says why. */
 export class ApiEvidence {
   readonly failures: FailedRequest[] = [];
@@ -133,16 +125,6 @@ export class ApiEvidence {
       return fieldsOf(fieldsOf(config).data);
     } catch (error) {
       if (error instanceof KubeError) return undefined;
-      throw error;
-    }
-  }
-
-  /** False also if the user may not list them, which is no failure. */
-  async hasNoPolicies(): Promise<boolean> {
-    try {
-      return (await this.#client.listPage(NETWORK_POLICIES, { limit: 1 })).items.length === 0;
-    } catch (error) {
-      if (error instanceof KubeError) return isNotFound(error);
       throw error;
     }
   }

@@ -15,6 +15,7 @@ import { Agents } from "../agents/client.ts";
 import { type MeshSelection, type MeshSnapshot, NoPeerCrdError, readMesh } from "../mesh.ts";
 import { type AgentClient, askAgents } from "./agents.ts";
 import { ApiEvidence, userCredentials } from "./api.ts";
+import { readPolicies } from "./policies.ts";
 import { readServicesEvidence } from "./services.ts";
 
 /** A probe round takes 2 s, and a dead node must not push the whole run past 10 s. */
@@ -48,17 +49,15 @@ export async function gatherEvidence(
   // Read after a small response and before the probes, while no backlog delays the Date header.
   const clocks = readClocks(client);
   const nodes = input.nodes.map(({ metadata }) => metadata.name);
-  const [replies, deniedToAgents, webhooks, members, services, ciliumConfig, hasNoPolicies] =
-    await Promise.all([
-      askAgents(agents, nodes, clock, showProgress),
-      api.deniedToAgents(daemonSet, settings.acceptNamespace),
-      api.webhookCredentials(),
-      api.memberClusters(),
-      readServicesEvidence(client, api.failures),
-      input.options.compatibility === "cilium" ? api.ciliumConfig() : undefined,
-      // Other CNIs have policies of their own kinds, even flannel as a part of Canal.
-      input.options.cni && api.hasNoPolicies(),
-    ]);
+  const [replies, deniedToAgents, webhooks, members, services, ciliumConfig, policies] = await Promise.all([
+    askAgents(agents, nodes, clock, showProgress),
+    api.deniedToAgents(daemonSet, settings.acceptNamespace),
+    api.webhookCredentials(),
+    api.memberClusters(),
+    readServicesEvidence(client, api.failures),
+    input.options.compatibility === "cilium" ? api.ciliumConfig() : undefined,
+    readPolicies(client, snapshot.nodes),
+  ]);
   return {
     ...clocks,
     credentials: [...userCredentials(client), ...webhooks],
@@ -70,7 +69,9 @@ export async function gatherEvidence(
       input,
       agents: replies,
       ciliumConfig,
-      hasNoPolicies,
+      // Other CNIs have policies of their own kinds, even flannel as a part of Canal.
+      hasNoPolicies: input.options.cni && policies === "none",
+      policies: policies === "none" ? undefined : policies,
       networkUnavailable: snapshot.nodes.flatMap(unavailableNetwork).filter(({ node }) => replies.has(node)),
       podsUnavailable: agents.unavailable,
     },

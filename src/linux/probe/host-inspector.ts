@@ -1,6 +1,6 @@
 /** Reads what `kgctl doctor` needs to know about this host's kernel. It changes nothing, and keeps nothing. */
-import { readFileSync } from "node:fs";
-import { type Address, FAMILIES } from "../../ip/index.ts";
+import { existsSync, readFileSync } from "node:fs";
+import { type Address, FAMILIES, type Family } from "../../ip/index.ts";
 import { ROUTE_PROTOCOL } from "../../mesh/index.ts";
 import type { LinkFact } from "../drivers.ts";
 import { listBarrierDrops } from "../firewall/barrier-drops.ts";
@@ -30,6 +30,8 @@ export interface HostInspector {
   neighbours(): Address[];
   /** Whether the host forwards the IPv4 packets that arrive on this link. */
   forwardsFrom(link: string): boolean;
+  /** Whether iptables sees the packets that this bridge passes between its ports. */
+  filtersBridge(bridge: string, family: Family): boolean;
   barrierDrops(withinMs: number): Promise<Address[]>;
 }
 
@@ -51,8 +53,17 @@ export const hostInspector: HostInspector = {
   route: (queries) => withSocket((socket) => routePackets(socket, queries)),
   neighbours: () => withSocket(listNeighbours),
   forwardsFrom: (link) => readFileSync(`/proc/sys/net/ipv4/conf/${link}/forwarding`, "utf8").trim() !== "0",
+  filtersBridge,
   barrierDrops: listBarrierDrops,
 };
+
+/** The sysctl exists only while br_netfilter is loaded. If it is 0, a bridge can still have its own option set. */
+function filtersBridge(bridge: string, family: Family): boolean {
+  const tables = family === 4 ? "iptables" : "ip6tables";
+  const sysctl = `/proc/sys/net/bridge/bridge-nf-call-${tables}`;
+  const isSet = (path: string) => existsSync(path) && readFileSync(path, "utf8").trim() !== "0";
+  return existsSync(sysctl) && (isSet(sysctl) || isSet(`/sys/class/net/${bridge}/bridge/nf_call_${tables}`));
+}
 
 function listNeighbours(socket: NetlinkSocket): Address[] {
   const entries = FAMILIES.flatMap((family) => {

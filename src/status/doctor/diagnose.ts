@@ -32,6 +32,7 @@ import {
 import { lossFindings, lossyPaths } from "./packet-loss.ts";
 import { isDown, type Path, Paths } from "./paths.ts";
 import { isConclusive, type PodLoss, podFindings, podLosses, silentNodeFindings } from "./pods.ts";
+import { policyFindings } from "./policies.ts";
 import { problemFindings } from "./problems.ts";
 import { reportedFindings, reportedPaths } from "./reported-paths.ts";
 import { serviceFindings } from "./services.ts";
@@ -132,6 +133,7 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     ...onHosts,
     ...failover,
     ...unavailableNetworkFindings(mesh),
+    ...policyFindings(mesh),
     ...serviceFindings(evidence, now),
   ];
   return buildReport(findings, unchecked, counts, ignoredCodes);

@@ -4,6 +4,7 @@ import type { AgentReply, NoAnswer } from "../cluster/index.ts";
 import type { AgentReport, LiveStatus } from "../live-status.ts";
 import type { PodProbeResult, ProbeReport } from "../probe-report.ts";
 import type { Check } from "./findings.ts";
+import type { PolicyEnforcer } from "./policy-enforcers.ts";
 
 export interface Evidence {
   /** On the local clock, which may be wrong. */
@@ -31,8 +32,17 @@ export interface MeshEvidence {
   readonly networkUnavailable?: readonly { readonly node: string; readonly reason: string }[] | undefined;
   /** True if Kilomesh is the CNI and there are no NetworkPolicies, so that every pod should answer pings. */
   readonly hasNoPolicies?: boolean | undefined;
+  /** Undefined unless there are NetworkPolicies that the user may list. */
+  readonly policies?: PolicyEvidence | undefined;
   /** Set if the agents' pods could not be listed. */
   readonly podsUnavailable?: NoAnswer | undefined;
+}
+
+export interface PolicyEvidence {
+  /** One of the NetworkPolicies, as `namespace/name`. */
+  readonly example: string;
+  /** Undefined if the DaemonSets of all namespaces cannot be listed. */
+  readonly enforcers: readonly PolicyEnforcer[] | undefined;
 }
 
 /** Why the Nodes and Peers could not be listed. */

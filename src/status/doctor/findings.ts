@@ -13,6 +13,7 @@ export const FINDING_CODES = [
   "agent-unready",
   "api-unreachable",
   "barrier-drops",
+  "bridge-netfilter-off",
   "cilium-setting",
   "clock-skew",
   "clustermesh-not-ready",
@@ -41,6 +42,7 @@ export const FINDING_CODES = [
   "pod-link-down",
   "pod-traffic-dropped",
   "pods-unreachable",
+  "policies-unenforced",
   "route-diverted",
   "service-conflict",
   "service-endpoints-left-out",
@@ -82,6 +84,7 @@ export interface FindingObject {
     | "ClusterMesh"
     | "ConfigMap"
     | "CustomResourceDefinition"
+    | "NetworkPolicy"
     | "ServiceAccount"
     | "ServiceExport"
     | "ServiceImport"

@@ -6,5 +6,6 @@ export { hostReport } from "./hosts.ts";
 export { mayBeLossy } from "./packet-loss.ts";
 export { attribute, bestResults, isBlackHole, isDown, Paths } from "./paths.ts";
 export { silentPods } from "./pods.ts";
+export { type PolicyDaemonSet, policyEnforcers } from "./policy-enforcers.ts";
 export { PROBLEM_FIXES } from "./problem-fixes.ts";
 export { failedTunnels, isUndecided } from "./tunnels.ts";
