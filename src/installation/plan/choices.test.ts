@@ -66,7 +66,14 @@ function proposal(sketch: Partial<Survey>, namespace = "kube-system", replacesCn
   };
   const { choices, refusals, warnings } = propose(survey, namespace, replacesCni);
   const values: Record<string, unknown> = Object.assign({}, ...choices.map((choice) => choice.values));
-  return { distribution: choices[0]?.text, values, refusal: refusals.join(), warning: warnings.join() };
+  const policies = choices.find(({ title }) => title === "NetworkPolicies")?.text ?? "";
+  return {
+    distribution: choices[0]?.text,
+    policies,
+    values,
+    refusal: refusals.join(),
+    warning: warnings.join(),
+  };
 }
 
 describe("the values for", () => {
@@ -86,6 +93,8 @@ describe("the values for", () => {
       "mesh.serviceCIDRs": ["10.96.0.0/12", "fd00:96::/112"],
       "mesh.vxlan": true,
       "cni.bandwidth": true,
+      "networkPolicy.enabled": false,
+      "networkPolicy.ipFamilies": ["IPv4"],
       "agent.checkIns": false,
     });
     assert.equal(proposal({ configMaps }, "other").values["api.server"], "https://api.example:6443");
@@ -182,6 +191,29 @@ describe("the values for", () => {
     assert.equal(serverFor("https://api.example:6443"), "https://api.example:6443");
     for (const server of ["https://localhost:6443", "https://rancher.example/k8s/clusters/c-1"])
       assert.equal(serverFor(server), "https://10.0.0.5:6443");
+  });
+});
+
+describe("the policy controller", () => {
+  const OFFER = /^not enforced; .* --set networkPolicy\.enabled=true/;
+
+  it("is offered only where nothing else enforces policies", () => {
+    const onK3s = (flags: string) =>
+      proposal({ nodes: [rancher("k3s", `server --flannel-backend none${flags}`)] }).policies;
+    assert.match(proposal({}).policies, OFFER);
+    assert.match(proposal({ daemonSets: [daemonSet("kube-flannel-ds")] }).policies, OFFER);
+    assert.match(onK3s(" --disable-network-policy"), OFFER);
+    assert.equal(onK3s(""), "enforced by k3s");
+    assert.equal(proposal({ daemonSets: [daemonSet("cilium")] }).policies, "enforced by Cilium");
+  });
+
+  it("is limited to the family in which all Nodes have an address", () => {
+    const serviceRanges = [prefix("10.96.0.0/12"), prefix("fd00:96::/112")];
+    const both = node({ external: "2001:db8::1" });
+    const { policies, values } = proposal({ serviceRanges, nodes: [both, node()] });
+    assert.match(policies, /IPv4 only/);
+    assert.deepEqual(values["networkPolicy.ipFamilies"], ["IPv4"]);
+    assert.equal(proposal({ serviceRanges, nodes: [both] }).values["networkPolicy.ipFamilies"], undefined);
   });
 });
 

@@ -1,7 +1,7 @@
 /** Chooses the chart values of a first installation. */
 import { makeAddress, makePrefix, overlaps, type Prefix, parsePrefix } from "../../ip/index.ts";
 import { ANNOTATIONS, meshMode, type NodeObject } from "../../mesh/index.ts";
-import { listOf } from "../../status/doctor/index.ts";
+import { listOf, policyEnforcers } from "../../status/doctor/index.ts";
 import {
   apiAddressOf,
   type Distribution,
@@ -46,6 +46,7 @@ export function propose(survey: Survey, namespace: string, replacesCni = false):
         values: distribution === "Talos" ? { "tunnel.enabled": false, "nodeGuard.kubelets": false } : {},
       },
       ...networkChoices(survey, network),
+      policyChoice(survey, services),
       apiChoice(survey, distribution, namespace),
       {
         title: "Service range",
@@ -96,6 +97,30 @@ function networkChoices({ nodes }: Survey, network: PodNetwork | undefined): Cho
   return dropsIpip
     ? [choice, { title: "Granularity", text, values: { "mesh.granularity": "cross" } }]
     : [choice];
+}
+
+/** The controller is only offered, because it is another project's image, and existing policies would start to apply. */
+function policyChoice(survey: Survey, services: readonly Prefix[]): Choice {
+  const title = "NetworkPolicies";
+  const enforcers = policyEnforcers(survey).map(({ name }) => name);
+  if (enforcers.length > 0) return { title, text: `enforced by ${listOf(enforcers)}` };
+  const text = "not enforced; to run kube-router for that, add --set networkPolicy.enabled=true";
+  // kube-router does not start on a Node without an address of each family that it serves.
+  const families = new Set(services.map(({ family }) => family));
+  const served = [...families].filter((family) =>
+    survey.nodes.every((node) =>
+      [...addressesOf(node, "InternalIP"), ...addressesOf(node, "ExternalIP")].some(
+        (address) => address.family === family,
+      ),
+    ),
+  );
+  const values = { "networkPolicy.enabled": false };
+  if (families.size < 2 || served.length !== 1) return { title, text, values };
+  return {
+    title,
+    text: `${text} (IPv${served[0]} only, because some Nodes have no other address)`,
+    values: { ...values, "networkPolicy.ipFamilies": [`IPv${served[0]}`] },
+  };
 }
 
 function apiChoice(survey: Survey, distribution: Distribution, namespace: string): Choice {
