@@ -257,6 +257,11 @@ export const SUITES = {
     weight: 3,
     minutes: 90,
   },
+  "network-policies": {
+    ...onRealCluster("test/e2e/network-policies", "scripts/kube-router.sh", "scripts/network-tests.sh"),
+    weight: 3,
+    minutes: 75,
+  },
   services: withCoreDns("test/e2e/services/cluster"),
   "services-conformance": withCoreDns("test/e2e/services/conformance"),
   "services-api": {

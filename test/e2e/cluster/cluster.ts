@@ -22,6 +22,8 @@ export interface ClusterOptions {
   readonly podRange: string;
   /** @default 10.96.0.0/12, as with kubeadm */
   readonly serviceRange?: string | undefined;
+  /** Gives each Node its host's IPv6 address as a second InternalIP. @default false */
+  readonly dualStackNodes?: boolean | undefined;
   /** The name server of pods. The caller installs it. @default none */
   readonly clusterDns?: string | undefined;
   /** Paths of further Docker archives that the nodes preload. @default none */
@@ -123,7 +125,8 @@ export class RealCluster {
   async #startNode(host: LabHost): Promise<void> {
     const { lab, kubernetes, programs } = this;
     const { name } = host;
-    const { podRange, clusterDns, images = [], iptables = [], externalIPs } = this.#options;
+    const { podRange, clusterDns, images = [], iptables = [], externalIPs, dualStackNodes } = this.#options;
+    const { privateAddress6, publicAddress6 } = host.resolved;
     const folder = lab.underlay.diskFolder(name, "node");
     const files = nodeFiles({
       name,
@@ -131,6 +134,7 @@ export class RealCluster {
       podRange,
       clusterDns,
       address: host.address,
+      address6: dualStackNodes ? (privateAddress6?.split("/")[0] ?? publicAddress6) : undefined,
       location: externalIPs ? undefined : (host.resolved.site?.name ?? name),
       isControlPlane: host === this.controlPlane,
       proxyMode: iptables.includes(name) ? "iptables" : "nftables",

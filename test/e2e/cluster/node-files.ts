@@ -7,6 +7,8 @@ export interface NodeSettings {
   readonly name: string;
   /** The internal IP. */
   readonly address: string;
+  /** A second internal IP. */
+  readonly address6?: string | undefined;
   /** The value of the region label. Without one, the kubelet leaves the Node's addresses to a cloud controller. */
   readonly location: string | undefined;
   readonly isControlPlane: boolean;
@@ -68,11 +70,11 @@ export function nodeFiles(node: NodeSettings): Readonly<Record<string, string>> 
 
 const CONTROL_PLANE = "node-role.kubernetes.io/control-plane";
 
-function kubeletFlags({ name, address, location, isControlPlane, folder }: NodeSettings): string[] {
+function kubeletFlags({ name, address, address6, location, isControlPlane, folder }: NodeSettings): string[] {
   return [
     `--kubeconfig=${folder}/kubelet.conf`,
     `--hostname-override=${name}`,
-    `--node-ip=${address}`,
+    `--node-ip=${address}${address6 ? `,${address6}` : ""}`,
     location ? `--node-labels=topology.kubernetes.io/region=${location}` : "--cloud-provider=external",
     ...(isControlPlane ? [`--register-with-taints=${CONTROL_PLANE}=:NoSchedule`] : []),
   ];

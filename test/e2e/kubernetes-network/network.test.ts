@@ -1,17 +1,15 @@
 /** Runs Kubernetes' own network tests, unmodified, on a real dual-stack cluster with three workers in two locations. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { type Lab, waitUntilSettled } from "../../../src/lab/index.ts";
 import { install, upgrade } from "../cluster/chart.ts";
 import { RealCluster, until } from "../cluster/cluster.ts";
-import { kubeconfigOf } from "../cluster/kubeconfig.ts";
 import { startLab, stopLab } from "../cluster/lab.ts";
 import { CLUSTER } from "../cluster/scenario.ts";
 import { installCoreDns } from "../services/cluster/coredns.ts";
-
-const PROGRAMS = execFileSync("scripts/network-tests.sh", { encoding: "utf8" }).trim();
+import { runSpecs } from "./specs.ts";
 
 /** Keeps the images, the suite's output and its reports. */
 const FOLDER = `${process.cwd()}/.build/kubernetes-network`;
@@ -26,13 +24,6 @@ const SPECS = [
 
 /** In Kubernetes 1.34. Four of the Granular Checks are Conformance specs too. */
 const EXPECTED = { conformance: 45, granular: 21 };
-
-interface SpecReport {
-  readonly ContainerHierarchyTexts: readonly string[] | null;
-  readonly LeafNodeText: string;
-  readonly State: string;
-  readonly Failure?: { readonly Message: string };
-}
 
 describe("Kubernetes' network tests", () => {
   let lab: Lab;
@@ -82,44 +73,13 @@ describe("Kubernetes' network tests", () => {
     it(`all Conformance specs and IPv4 Granular Checks pass with granularity ${granularity}`, async (test) => {
       await upgrade(cluster, `mesh.granularity=${granularity}`);
       await waitUntilSettled(cluster.hosts, { paths: [] });
-      await until("the API server reaches the kubelet at home", async () => {
-        return (await cluster.kubernetes.send("GET", "/api/v1/nodes/home-1/proxy/healthz")).status === 200;
-      });
-      const kubeconfig = lab.state.write("tests.conf", kubeconfigOf(cluster.kubernetes, "admin"));
-      const [report, log] = [`${FOLDER}/${granularity}.json`, `${FOLDER}/${granularity}.log`];
-      const runner = [`${PROGRAMS}/ginkgo`, "--procs=6", "--no-color", `--json-report=${report}`, ...SPECS];
-      const suite = [
-        `${PROGRAMS}/network.test`,
-        "--",
-        `--kubeconfig=${kubeconfig}`,
-        "--provider=skeleton",
-        "--num-nodes=3",
-      ];
-      const { status } = await cluster.controlPlane.execute([
-        "sh",
-        "-c",
-        `exec "$@" >${log} 2>&1`,
-        "-",
-        ...runner,
-        ...suite,
-      ]);
-
-      const specs: readonly SpecReport[] = JSON.parse(readFileSync(report, "utf8"))[0].SpecReports;
-      const nameOf = (spec: SpecReport) =>
-        [...(spec.ContainerHierarchyTexts ?? []), spec.LeafNodeText].join(" ");
-      const failed = specs.filter(({ State }) => !["passed", "skipped"].includes(State));
-      const passed = (text: string) =>
-        specs.filter((spec) => spec.State === "passed" && nameOf(spec).includes(text)).length;
+      const names = await runSpecs(cluster, `${FOLDER}/${granularity}`, ["--procs=6", ...SPECS]);
+      const passed = (text: string) => names.filter((name) => name.includes(text)).length;
       const counts = { conformance: passed("[Conformance]"), granular: passed("Granular Checks") };
       test.diagnostic(
         `${counts.conformance} Conformance specs and ${counts.granular} Granular Checks passed`,
       );
-      assert.deepEqual(
-        failed.map((spec) => `${nameOf(spec)}: ${spec.Failure?.Message}`),
-        [],
-      );
       assert.deepEqual(counts, EXPECTED);
-      assert.equal(status, 0, `see ${log}`);
     });
   }
 });
