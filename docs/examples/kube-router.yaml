@@ -42,7 +42,7 @@ spec:
         - operator: Exists
       containers:
         - name: kube-router
-          image: docker.io/cloudnativelabs/kube-router:v2.1.0
+          image: docker.io/cloudnativelabs/kube-router:v2.11.1
           args:
             - --run-firewall=true
             - --run-router=false

@@ -104,6 +104,12 @@ export async function pings({ target }: Pick<ProbePod, "target">, address: strin
   return (await execute(target, ["ping", "-c", "1", "-W", "2", address])).status === 0;
 }
 
+/** Whether a TCP connection from a pod to the probe pod at this address opens within two seconds. */
+export async function connects({ target }: ProbePod, address: string): Promise<boolean> {
+  const connect = `exec 3<>/dev/tcp/${address}/${PROBE_PORT}`;
+  return (await execute(target, ["timeout", "2", "bash", "-c", connect])).status === 0;
+}
+
 /** Enough that random balancing over a handful of endpoints misses one in about a million runs. */
 const REQUESTS = 60;
 

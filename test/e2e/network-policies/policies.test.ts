@@ -9,7 +9,7 @@ import { IN_NAMESPACE, install, upgrade } from "../cluster/chart.ts";
 import { RealCluster, until } from "../cluster/cluster.ts";
 import { kubeconfigOf } from "../cluster/kubeconfig.ts";
 import { startLab, stopLab } from "../cluster/lab.ts";
-import { type ProbePod, pings, startProbes } from "../cluster/pods.ts";
+import { connects, type ProbePod, startProbes } from "../cluster/pods.ts";
 import { CLUSTER } from "../cluster/scenario.ts";
 import { KGCTL } from "../kgctl/support.ts";
 import { runSpecs } from "../kubernetes-network/specs.ts";
@@ -25,6 +25,14 @@ const SCENARIO: Scenario = {
   places: (CLUSTER.places ?? []).map((site, index) => ({ ...site, lan6: `fd00:${index + 1}::/64` })),
   hosts: [{ name: "api", public: "203.0.113.2", public6: "2001:db8::2" }],
 };
+
+/**
+ * kube-router 2.1.0, which scripts/kube-router.sh builds, names its IPv6 sets wrongly and then applies no rules at
+ * all. With that version, the tests expect IPv6 to stay open, and doctor to say so.
+ */
+const FILTERS_IPV6 = Boolean(process.env.KUBE_ROUTER);
+const UNENFORCED = "policies-unenforced default/one-client";
+const KNOWN_FINDINGS = FILTERS_IPV6 ? [] : [UNENFORCED];
 
 /** Mostly those that depend on the source and destination addresses, which the mesh must keep. */
 const SAMPLE = [
@@ -80,14 +88,17 @@ describe("NetworkPolicies", () => {
 
   const probeOn = (node: string) => probes.find((probe) => probe.node === node) ?? assert.fail(node);
 
-  /** Waits until the pod at home answers the pods of exactly these nodes, in both families. */
+  /** Waits until the pod at home accepts the pods of exactly these nodes. This uses TCP, because kube-router lets pings pass. */
   async function untilAnswers(...nodes: readonly string[]): Promise<void> {
     const query = ["get", "pod", probeOn("home-1").name, "-o=jsonpath={.status.podIPs[*].ip}"];
     const addresses = (await cluster.kubectl(query)).trim().split(" ");
     assert.equal(addresses.length, 2);
     await until(`only ${nodes.join(" and ")} reach the pod at home`, async () => {
       const results = ["north-1", "north-2"].flatMap((node) =>
-        addresses.map(async (address) => (await pings(probeOn(node), address)) === nodes.includes(node)),
+        addresses.map(async (address) => {
+          const isOpen = nodes.includes(node) || (address.includes(":") && !FILTERS_IPV6);
+          return (await connects(probeOn(node), address)) === isOpen;
+        }),
       );
       return (await Promise.all(results)).every(Boolean);
     });
@@ -111,20 +122,21 @@ describe("NetworkPolicies", () => {
 
   it("have no effect without a controller, and doctor says so", async () => {
     await untilAnswers("north-1", "north-2");
-    assert.deepEqual(await findings(), ["policies-unenforced default/one-client"]);
+    assert.deepEqual(await findings(), [UNENFORCED]);
   });
 
-  it("are enforced between locations in both families with networkPolicy.enabled", async (test) => {
+  it("are enforced between locations with networkPolicy.enabled", async (test) => {
     await upgrade(
       cluster,
       "networkPolicy.enabled=true",
       "networkPolicy.image=kilomesh.local/kube-router:test",
+      ...(FILTERS_IPV6 ? [] : ["networkPolicy.ipFamilies={IPv4}"]),
     );
     await untilAnswers("north-2");
-    assert.deepEqual(await findings(), []);
+    assert.deepEqual(await findings(), KNOWN_FINDINGS);
     const log = await cluster.kubectl(["logs", ...IN_NAMESPACE, "daemonset/kilomesh-policies"]);
     test.diagnostic(/Running .*/.exec(log)?.[0] ?? log);
-    assert.doesNotMatch(log, /forbidden/);
+    assert.doesNotMatch(log, /forbidden|Aborting sync/);
   });
 
   it("doctor names a node without bridge netfilter", async () => {
@@ -133,7 +145,7 @@ describe("NetworkPolicies", () => {
       lab.host("north-1").run(["sh", "-c", `echo ${value} >/proc/sys/net/bridge/bridge-nf-call-iptables`]);
     await set(0);
     const found = await findings().finally(() => set(1));
-    assert.deepEqual(found, ["bridge-netfilter-off north-1"]);
+    assert.deepEqual(found, ["bridge-netfilter-off north-1", ...KNOWN_FINDINGS]);
   });
 
   it(`pass ${SPECS.count} of Kubernetes' own specs`, async (test) => {
@@ -151,7 +163,8 @@ describe("NetworkPolicies", () => {
     await untilAnswers("north-2");
     const [command = ""] =
       /^for .*KUBE-ROUTER.*$/m.exec(readFileSync("docs/operate/network-policies.md", "utf8")) ?? [];
-    for (const host of cluster.hosts) await host.run(["sh", "-ec", command]);
+    for (const host of cluster.hosts)
+      await host.run(["sh", "-ec", FILTERS_IPV6 ? command : command.replace(" ip6tables", "")]);
     await untilAnswers("north-1", "north-2");
   });
 });
