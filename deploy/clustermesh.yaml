@@ -11,7 +11,7 @@ metadata:
   labels:
     app.kubernetes.io/name: clustermesh
     app.kubernetes.io/instance: clustermesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 ---
 # Source: clustermesh/templates/account.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -21,7 +21,7 @@ metadata:
   labels:
     app.kubernetes.io/name: clustermesh
     app.kubernetes.io/instance: clustermesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes/status], verbs: [patch]}
@@ -46,7 +46,7 @@ metadata:
   labels:
     app.kubernetes.io/name: clustermesh
     app.kubernetes.io/instance: clustermesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: clustermesh}
 subjects:
   - {kind: ServiceAccount, name: clustermesh, namespace: kilo-system}
@@ -60,7 +60,7 @@ metadata:
   labels:
     app.kubernetes.io/name: clustermesh
     app.kubernetes.io/instance: clustermesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [f27237f1.squat.ai], verbs: [get, patch]}
@@ -75,7 +75,7 @@ metadata:
   labels:
     app.kubernetes.io/name: clustermesh
     app.kubernetes.io/instance: clustermesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
@@ -88,7 +88,7 @@ metadata:
   labels:
     app.kubernetes.io/name: clustermesh
     app.kubernetes.io/instance: clustermesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: clustermesh}
 subjects:
   - {kind: ServiceAccount, name: clustermesh, namespace: kilo-system}
@@ -102,7 +102,7 @@ metadata:
   labels:
     app.kubernetes.io/name: clustermesh
     app.kubernetes.io/instance: clustermesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: clustermesh-accept}
 subjects:
   - {kind: ServiceAccount, name: clustermesh, namespace: kilo-system}
@@ -116,7 +116,7 @@ metadata:
   labels:
     app.kubernetes.io/name: clustermesh
     app.kubernetes.io/instance: clustermesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   replicas: 1
   selector:
@@ -147,7 +147,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: manager
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg, clustermesh]
           args:

@@ -10,7 +10,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 ---
 # Source: kilomesh/templates/crds.yaml
 # Generated from src/api/crds.ts.
@@ -90,7 +90,30 @@ spec:
               required:
                 - allowedIPs
                 - publicKey
+              x-kubernetes-validations:
+                - rule: '!has(self.access) || size(self.allowedIPs) == 0'
+                  message: with spec.access, allowedIPs must be an empty list; move its items to spec.access.allowedIPs
               properties:
+                access:
+                  type: object
+                  description: Limits what the peer may reach, or for how long. Agents that cannot enforce this ignore the peer, because its allowed IPs are here too.
+                  required:
+                    - allowedIPs
+                  properties:
+                    allow:
+                      type: array
+                      description: What the peer may reach, such as `10.96.4.7:5432/tcp`, `10.0.3.0/24`, `mesh` or `internet`. Without it, the cluster's default applies.
+                      items:
+                        type: string
+                    allowedIPs:
+                      type: array
+                      description: Takes the place of `spec.allowedIPs`, which must be an empty list.
+                      items:
+                        type: string
+                    expires:
+                      type: string
+                      format: date-time
+                      description: When all access ends, in RFC 3339.
                 allowedIPs:
                   type: array
                   description: Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.
@@ -172,7 +195,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [list, watch]}
@@ -186,7 +209,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: kilomesh}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -201,7 +224,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
@@ -216,7 +239,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
@@ -230,7 +253,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - {apiGroups: [""], resources: [events], verbs: [list, create, patch]}
 ---
@@ -243,7 +266,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-events-lease}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -257,7 +280,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-accept}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -271,7 +294,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-events}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -286,7 +309,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: agent
 spec:
   selector:
@@ -319,7 +342,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kg
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg]
           args:
@@ -393,7 +416,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/component: tunnel
 spec:
   selector:
@@ -425,7 +448,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: tunnel
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg, tunnel]
           args:
@@ -466,7 +489,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   # This policy sees every kubelet heartbeat, so an evaluation error must not block the request.
   failurePolicy: Ignore
@@ -506,7 +529,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -565,7 +588,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -586,7 +609,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   policyName: kilomesh-kubelets
   validationActions: [Deny]
@@ -599,7 +622,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   policyName: kilomesh-own-node
   validationActions: [Deny]
@@ -612,7 +635,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   policyName: kilomesh-own-lease
   validationActions: [Deny]

@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: meshmesh
     app.kubernetes.io/instance: "meshmesh"
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   selector:
     matchLabels:

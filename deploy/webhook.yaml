@@ -10,7 +10,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 ---
 # Source: kilomesh/templates/webhook.yaml
 # The webhook stores its certificate here for all replicas. The chart creates the empty Secret, because the
@@ -23,7 +23,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 type: Opaque
 ---
 # Source: kilomesh/templates/webhook.yaml
@@ -35,7 +35,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingwebhookconfigurations]
@@ -52,7 +52,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: kilomesh-webhook}
 subjects:
   - {kind: ServiceAccount, name: kilomesh-webhook, namespace: kube-system}
@@ -66,7 +66,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: [kilomesh-webhook], verbs: [list, watch, patch]}
 ---
@@ -79,7 +79,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-webhook}
 subjects:
   - {kind: ServiceAccount, name: kilomesh-webhook, namespace: kube-system}
@@ -93,7 +93,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   selector:
     app.kubernetes.io/name: kilomesh
@@ -111,7 +111,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   replicas: 1
   selector:
@@ -135,7 +135,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: webhook
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg, webhook]
           args:
@@ -172,7 +172,7 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 webhooks:
   - name: peers.kilo.squat.ai
     clientConfig:

@@ -59,6 +59,9 @@ mesh:
   # Connect two locations through a third if they have no direct path. The traffic stays encrypted end to end,
   # but counts towards the relay's bandwidth.
   relay: true
+  # What Peers and joined clusters without an access list may reach: `any`, or `mesh` for only pods, nodes,
+  # `serviceCIDRs` and `allowed-location-ips`. See docs/network/access.md.
+  peerAccess: any
   # Name of the WireGuard interface.
   interface: kilo0
 
@@ -209,6 +212,9 @@ webhook:
 # The networks that each remote ClusterMesh cluster may announce to this one. null accepts all. Example:
 #   accept: {cluster-b: [10.2.0.0/16, 10.200.1.0/24]}
 accept: null
+# What each of those clusters may reach in this one. It needs an entry in `accept`. Example:
+#   clusterAccess: {cluster-b: ["10.1.0.0/16:443/tcp"]}
+clusterAccess: {}
 
 podMonitor:
   # Create PodMonitors for the Prometheus Operator.

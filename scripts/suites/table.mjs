@@ -113,6 +113,7 @@ export const SUITES = {
     variants: ["address-discovery", "joined-dual-stack", "peers-dual-stack", "seeded", "unnamed-context"],
   },
   failover: { ...LAB, paths: ["test/e2e/mesh/failover"], variants: ["gateway-hosts", "networks"] },
+  access: { ...LAB_WITH_RELEASES, paths: ["test/e2e/access"], variants: ["joined-cluster", "rollback"] },
   kgctl: { ...LAB, paths: ["test/e2e/kgctl"] },
   dashboard: {
     paths: ["test/e2e/dashboard"],

@@ -157,6 +157,7 @@ export class Reconciler {
           problems: [
             ...discoveryProblems(localNode, discovered, this.#options),
             ...mssClampProblems(state, hostname),
+            ...expiryProblems(state, hostname),
             // In add-on mode, the other CNI's file is meant to win.
             ...(mesh.compatibility === "none" ? cniFileProblems(facts, hostname) : []),
           ],
@@ -311,6 +312,11 @@ function withoutFailedWrites(changes: HostChanges, failures: readonly ApplyFailu
     return { ...changes, firewall: undefined, cni: undefined };
   }
   return failures.some(({ part }) => part === "cni") ? { ...changes, cni: undefined } : changes;
+}
+
+function expiryProblems({ firewall }: HostState, hostname: string): Problem[] {
+  const message = "the kernel or nft rejected the rule that ends a Peer's access on time";
+  return firewall?.lacksTime ? [hostProblem(hostname, "expiry-unsupported", message)] : [];
 }
 
 function cniFileProblems({ earlierCniFile }: HostFacts, hostname: string): Problem[] {

@@ -3,6 +3,7 @@ import { getServers, lookup } from "node:dns/promises";
 import { join } from "node:path";
 import { parseAddress } from "../ip/index.ts";
 import {
+  countAccessPackets,
   createCniFile,
   createConnectionReader,
   createDeviceDriver,
@@ -164,6 +165,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     forwarding: () => forwardWatch.status,
     paths: () => paths.status,
     failover: () => failover?.status,
+    countAccessPackets,
     metrics,
     clock,
   });

@@ -89,13 +89,19 @@ class ConfigMapWatch implements AcceptanceWatch {
     const [data] = this.#reflector.items().values();
     const parsed = data === undefined ? undefined : readAcceptance(data);
     this.current = parsed?.acceptance;
-    this.#invalidEntries.replace(
-      (parsed?.invalid ?? []).map(({ source, text }) => ({
+    const unused = (this.current?.limits ?? []).filter(({ sources }) => sources.length === 0);
+    this.#invalidEntries.replace([
+      ...(parsed?.invalid ?? []).map(({ source, text }) => ({
         key: `${source} ${text}`,
         message: "ignoring an invalid prefix in the accepted networks",
         context: { configMap: this.#name, cluster: source, text },
       })),
-    );
+      ...unused.map(({ name }) => ({
+        key: name,
+        message: "an access list has no effect, because no network is accepted from a cluster of that name",
+        context: { configMap: this.#name, cluster: name },
+      })),
+    ]);
     if (data === undefined) this.#logAcceptAll("the ConfigMap does not exist");
     else this.#loggedReason = undefined;
     this.#options.onChange();

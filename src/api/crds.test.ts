@@ -21,10 +21,11 @@ describe("the Peer CRD", () => {
     assert.deepEqual([PEERS.group, PEERS.plural, PEERS.kind], [group, names.plural, names.kind]);
   });
 
-  it("has the same spec fields, types and required fields as Kilo's CRD", () => {
+  it("has the spec fields, types and required fields of Kilo's CRD, and the optional access", () => {
     const spec = root?.properties?.spec;
     assert.deepEqual(fieldsOf(root, ["spec"]), { spec: "object!" });
     assert.deepEqual(fieldsOf(spec), {
+      access: "object",
       allowedIPs: "array!",
       publicKey: "string!",
       endpoint: "object",

@@ -18,6 +18,12 @@ const KEY_RULE: ValidationRule = {
   message: "must be a WireGuard public key: 32 bytes in base64, as `wg pubkey` prints it",
 };
 
+/** Agents without access lists would give such a Peer full access. */
+const ACCESS_RULE: ValidationRule = {
+  rule: "!has(self.access) || size(self.allowedIPs) == 0",
+  message: "with spec.access, allowedIPs must be an empty list; move its items to spec.access.allowedIPs",
+};
+
 /**
  * Names, types and required fields are the same as in Kilo's CRD, so both agents read the same Peers. This
  * version adds a short name, columns, descriptions and a status. It rejects only values that no agent can
@@ -52,7 +58,9 @@ function specSchema(): JsonSchema {
     type: "object",
     description: "The peer's WireGuard configuration.",
     required: ["allowedIPs", "publicKey"],
+    "x-kubernetes-validations": [ACCESS_RULE],
     properties: {
+      access: accessSchema(),
       allowedIPs: {
         type: "array",
         description:
@@ -74,6 +82,29 @@ function specSchema(): JsonSchema {
         description: "The peer's WireGuard public key: 32 bytes in base64.",
         "x-kubernetes-validations": [KEY_RULE],
       },
+    },
+  };
+}
+
+function accessSchema(): JsonSchema {
+  return {
+    type: "object",
+    description:
+      "Limits what the peer may reach, or for how long. Agents that cannot enforce this ignore the peer, because its allowed IPs are here too.",
+    required: ["allowedIPs"],
+    properties: {
+      allow: {
+        type: "array",
+        description:
+          "What the peer may reach, such as `10.96.4.7:5432/tcp`, `10.0.3.0/24`, `mesh` or `internet`. Without it, the cluster's default applies.",
+        items: { type: "string" },
+      },
+      allowedIPs: {
+        type: "array",
+        description: "Takes the place of `spec.allowedIPs`, which must be an empty list.",
+        items: { type: "string" },
+      },
+      expires: { type: "string", format: "date-time", description: "When all access ends, in RFC 3339." },
     },
   };
 }

@@ -1,6 +1,7 @@
 /** Classifies addresses as local, private or public. */
 import type { Address } from "./address.ts";
 import { containsAddress, lastAddress, type Prefix, parsePrefix } from "./prefix.ts";
+import { mergePrefixes } from "./prefix-set.ts";
 
 /**
  * Addresses that cannot identify a host to other hosts: unspecified, loopback, link-local, multicast,
@@ -37,6 +38,9 @@ const NOT_PUBLIC = tableOf(
  */
 const KILO_PRIVATE = tableOf("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fd00::/16");
 
+/** Everything that `isPublic` rejects. */
+export const NON_PUBLIC_RANGES: readonly Prefix[] = mergePrefixes([...LOCAL.all, ...NOT_PUBLIC.all]);
+
 /** Whether the address is unusable as the address of a remote host. */
 export function isLocal(address: Address): boolean {
   return isIn(LOCAL, address);
@@ -59,6 +63,7 @@ export function isPublicForKilo(address: Address): boolean {
  * IPv4 prefixes are stored as numeric ranges for speed: a large mesh classifies 100,000 addresses at startup.
  */
 interface Table {
+  readonly all: readonly Prefix[];
   readonly v4: readonly { readonly first: number; readonly last: number }[];
   readonly v6: readonly Prefix[];
 }
@@ -84,6 +89,7 @@ function tableOf(...texts: readonly string[]): Table {
     last: Number(lastAddress(prefix).value),
   });
   return {
+    all: prefixes,
     v4: prefixes.filter(({ family }) => family === 4).map(range),
     v6: prefixes.filter(({ family }) => family === 6),
   };

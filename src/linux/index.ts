@@ -16,6 +16,7 @@ export { type PodBridge, removePodBridge } from "./cni/pod-bridge.ts";
 export { replaceFile } from "./cni/replace-file.ts";
 export * from "./drivers.ts";
 export { isPortTaken } from "./failures.ts";
+export { countAccessPackets } from "./firewall/access-counters.ts";
 export { createFirewallDriver } from "./firewall/driver.ts";
 export { createHost } from "./host/driver.ts";
 export { createIptables, type Iptables } from "./iptables/driver.ts";

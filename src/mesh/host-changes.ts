@@ -29,7 +29,16 @@ export interface HostChanges {
   readonly addRules: readonly Rule[];
   readonly removeRules: readonly Rule[];
   readonly firewall?: FirewallChange | undefined;
+  /** Defined if access lists change. The firewall then precedes everything else; see `access/order.ts`. */
+  readonly access?: AccessOrder | undefined;
   readonly cni?: CniState | undefined;
+}
+
+export interface AccessOrder {
+  /** Precedes the firewall. `device` and `ifFirewallFails` start from its result. */
+  readonly first: DeviceChange | undefined;
+  /** Replaces `device`. */
+  readonly ifFirewallFails: DeviceChange | undefined;
 }
 
 export const NO_CHANGES: HostChanges = { setRoutes: [], removeRoutes: [], addRules: [], removeRules: [] };

@@ -6,6 +6,7 @@
  */
 import type { Address, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { DeviceConfig, DeviceStatus } from "../wireguard/index.ts";
+import type { AccessEntry } from "./access/list.ts";
 import { UNREACHABLE_METRIC } from "./names.ts";
 
 /**
@@ -161,11 +162,24 @@ export const BARRIER_SET_NAMES = [
 ] as const;
 
 /**
+ * - `metadata`: the link-local and cloud metadata addresses, to which nothing is forwarded from the mesh link.
+ * - `limited_sources`: the addresses of Peers that may not reach everything. It exists only if there are any.
+ * - `mesh_ranges`: what `mesh` means in an access list. It exists together with `limited_sources`.
+ */
+const ACCESS_SET_NAMES = ["metadata", "limited_sources", "mesh_ranges"] as const;
+
+/**
  * `transit` exists only on a gateway that has a standby or is one. It holds the pods and internal IPs of the segment's
  * other nodes. Their connections move between gateways, so conntrack must skip the packets that it finds invalid,
  * which kube-proxy would drop.
  */
-export const ALL_SET_NAMES = [...SET_NAMES, ...ADD_ON_SET_NAMES, ...BARRIER_SET_NAMES, "transit"] as const;
+export const ALL_SET_NAMES = [
+  ...SET_NAMES,
+  ...ADD_ON_SET_NAMES,
+  ...BARRIER_SET_NAMES,
+  "transit",
+  ...ACCESS_SET_NAMES,
+] as const;
 export type AnySetName = (typeof ALL_SET_NAMES)[number];
 
 /** The sets that a firewall has, in a fixed order. */
@@ -179,6 +193,8 @@ export interface Firewall {
   readonly sets: Readonly<
     Record<SetName, readonly Prefix[]> & Partial<Record<AnySetName, readonly Prefix[]>>
   >;
+  /** Defined exactly if `limited_sources` is. Those of its addresses that are in no list may reach the mesh. */
+  readonly access?: readonly AccessList[] | undefined;
   /** The sorted UDP ports of the CNI's overlay. Like the add-on sets, defined exactly in add-on mode. */
   readonly overlayPorts?: readonly number[] | undefined;
   /** The sorted TCP ports of etcd and the API server. Defined exactly if the barrier's sets are. */
@@ -218,6 +234,17 @@ export interface Firewall {
   readonly lacksMssClamp?: true | undefined;
   /** Set on an observed table whose kernel is too old to tell the kind of a link, or that IPsec applies. */
   readonly lacksLinkKinds?: true | undefined;
+  /** Set on an observed table whose kernel cannot match the time. Lists that expire then allow nothing. */
+  readonly lacksTime?: true | undefined;
+}
+
+/** What some addresses of Peers may reach. */
+export interface AccessList {
+  /** Sorted. No two lists overlap. */
+  readonly sources: readonly Prefix[];
+  readonly allow: readonly AccessEntry[];
+  /** Unix seconds. */
+  readonly expiresAt?: number | undefined;
 }
 
 /** The variable part of the CNI file: the host-local IPAM ranges and the pod MTU. */

@@ -16,6 +16,9 @@
  *   `kilo-compatibility.ts` lists the exceptions for a mesh that has Kilo agents.
  * - After the changes are applied, the next diff is empty.
  */
+export * from "./access/list.ts";
+export { limitedPeers } from "./access/order.ts";
+export { type Access, accessOf } from "./access/plan.ts";
 export { type BlockList, EMPTY_BLOCK_LIST } from "./blocked/list.ts";
 export * from "./blocked/recover.ts";
 export * from "./blocked/release-requests.ts";
@@ -54,7 +57,7 @@ export * from "./facts/node-addresses.ts";
 export * from "./facts/own-annotations.ts";
 export * from "./facts/peer.ts";
 export * from "./facts/peer-gateways.ts";
-export { type ReadyNode, type ReadyPeer, whyPeerNotReady } from "./facts/readiness.ts";
+export { formatTime, type ReadyNode, type ReadyPeer, whyPeerNotReady } from "./facts/readiness.ts";
 export { type Claimant, compareAge, compareSeniority } from "./facts/seniority.ts";
 export * from "./facts/vouching.ts";
 export * from "./graph/formats.ts";

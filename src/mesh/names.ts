@@ -55,6 +55,9 @@ export const VPN_KINDS: readonly string[] = ["wireguard", "tun", "xfrm", "vti", 
 /** The registered port of VXLAN-GPE. */
 export const VXLAN_PORT = 4790;
 
+/** The default port of failover messages. Standbys also probe it with TCP, on which nothing listens. */
+export const FAILOVER_PORT = 1108;
+
 /** Where an agent receives probes of direct paths. It is never on the wire: nftables swaps it with WireGuard's port. */
 export const DIRECT_PROBE_PORT = 1109;
 

@@ -22,6 +22,18 @@ export interface NodeObject {
   readonly kubeletTag?: string | undefined;
 }
 
+/**
+ * A limited Peer has its allowed IPs here, and none in the spec itself. So agents that cannot enforce the limits
+ * ignore the Peer, and so do all agents if an old CRD has pruned this field.
+ */
+export interface PeerAccessSpec {
+  readonly allowedIPs?: readonly string[] | undefined;
+  /** If absent, the cluster's default applies. */
+  readonly allow?: readonly string[] | undefined;
+  /** RFC 3339. */
+  readonly expires?: string | undefined;
+}
+
 export interface PeerObject {
   readonly metadata: {
     readonly name: string;
@@ -49,6 +61,7 @@ export interface PeerObject {
         /** Seconds; 0 is off. */
         readonly persistentKeepalive?: number | undefined;
         readonly presharedKey?: string | undefined;
+        readonly access?: PeerAccessSpec | undefined;
       }
     | undefined;
 }

@@ -2,6 +2,7 @@
 import type { Detour } from "../health/index.ts";
 import type { Address, Family, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts";
+import type { PeerAccess } from "./access/list.ts";
 import type { BlockList } from "./blocked/list.ts";
 import type { ReleaseRequest } from "./blocked/release-requests.ts";
 import type { Granularity } from "./facts/annotations.ts";
@@ -38,6 +39,8 @@ export interface MeshOptions {
   readonly routeInternalIP: boolean;
   /** Whether other locations' allowed-location-ips are blocked while the mesh cannot reach them. @default true */
   readonly blockLocationIPs?: boolean | undefined;
+  /** @default "any" */
+  readonly peerAccess?: PeerAccess | undefined;
 }
 
 /** What the agent observes on its host. `kg plan` omits most of it. */

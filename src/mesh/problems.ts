@@ -4,6 +4,8 @@ import { groupBy } from "./group-by.ts";
 
 /** The meaning and the consequence of each reason. The codes are public: alerts and docs refer to them. */
 export const PROBLEM_REASONS = {
+  "access-list-invalid":
+    "The access list or expiry of a Peer or joined cluster is invalid, or two lists apply to one address. It may reach nothing.",
   "address-ignored": "An annotation contains an address that other hosts cannot reach. It is ignored.",
   "address-in-subnet": "A node's internal IP or pod CIDR overlaps the subnet of tunnel addresses.",
   "annotation-invalid": "An annotation cannot be parsed. It is ignored.",
@@ -40,6 +42,8 @@ export const PROBLEM_REASONS = {
   "endpoint-hidden":
     "A node behind NAT announces a private endpoint, and no other node has discovered its public one yet.",
   "endpoint-shared": "Two nodes announce the same endpoint, so only one of them can be reached.",
+  "expiry-unsupported":
+    "This host cannot end access at a given time. Peers that expire may reach nothing through it.",
   "foreign-route":
     "Another program's route on this host overrides the mesh's route to a node or its pods. That traffic does not take the mesh, and is normally dropped.",
   "foreign-rule":
@@ -83,6 +87,7 @@ export const PROBLEM_REASONS = {
   "node-without-key": "A node has no usable WireGuard key. It is excluded from the mesh.",
   "node-without-pod-cidr": "A node has no pod CIDR (spec.podCIDR) yet. It is excluded from the mesh.",
   "option-refused": "An option is not supported while Kilo agents are in the mesh. It is ignored.",
+  "peer-expired": "A Peer's access has expired. It is excluded from the mesh, but keeps its address.",
   "peer-invalid":
     "A field of a Peer cannot be parsed. The field is ignored, except that an invalid preshared key excludes the Peer.",
   "peer-not-accepted":

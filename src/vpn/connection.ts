@@ -74,8 +74,9 @@ async function start(
   await ownRun.deleteLeftovers(signal);
   const mesh = await unlessAborted(readMesh(client, session.selection), signal);
   const isNew = existingPeer(session, mesh) === undefined;
-  const request = isNew ? await unlessAborted(peerRequest(session, client, mesh), signal) : undefined;
-  const { dns, dnsPrefixes } = await unlessAborted(readExtras(session, client, mesh), signal);
+  const extras = await unlessAborted(readExtras(session, client, mesh), signal);
+  const { dns, dnsPrefixes } = extras;
+  const request = isNew ? await unlessAborted(peerRequest(session, client, mesh, extras), signal) : undefined;
   const configureLink = async () => dns && useClusterDns(link.name, dns);
 
   // `--clean-up=false` keeps a tunnel, but not the remains of a failed start.

@@ -54,7 +54,7 @@ export interface Identity {
 }
 
 /** Returns why this machine cannot act as a Peer that already exists, or undefined if it can. */
-export function whyNotUsable(peer: PeerFacts, own: Identity): string | undefined {
+export function whyNotUsable(peer: PeerFacts, own: Identity, now?: number): string | undefined {
   const { name, requested } = own;
   if (peer.publicKey !== own.publicKey) {
     const reason = own.hasKeyFile
@@ -62,7 +62,7 @@ export function whyNotUsable(peer: PeerFacts, own: Identity): string | undefined
       : "it already exists with another key";
     return `${reason}; pass its key with --private-key, choose another name (kgctl connect NAME), or, if no machine uses it, run: kgctl peer remove ${name}`;
   }
-  const problem = whyPeerNotReady(peer);
+  const problem = whyPeerNotReady(peer, now);
   if (problem !== undefined) return problem.message;
   const addresses = ownAddresses(peer.writtenAllowedIPs, requested);
   const allowed = peer.allowedIPs.map(({ text }) => text).join(", ");

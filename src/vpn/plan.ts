@@ -15,6 +15,7 @@ import {
 import type { LocalNetwork } from "../linux/client/index.ts";
 import { awaitsDiscovery, compareBytes, type PeerPlan } from "../mesh/index.ts";
 import { formatEndpoint, type PeerConfig, type PublicKey } from "../wireguard/index.ts";
+import { listedRoutes } from "./peers/access.ts";
 import { withGatewayRoutes } from "./peers/client-config.ts";
 import { abbreviate } from "./report.ts";
 
@@ -60,10 +61,10 @@ export interface TunnelPlan {
 
 export function planTunnel(mesh: PeerPlan, request: TunnelRequest): TunnelPlan {
   const { extraPrefixes, dnsPrefixes = [] } = request;
-  const peers = withGatewayRoutes(
-    { ...mesh, peers: withExtraPrefixes(mesh, extraPrefixes) },
-    dnsPrefixes,
-  ).peers;
+  const peers = withGatewayRoutes({ ...mesh, peers: withExtraPrefixes(mesh, extraPrefixes) }, [
+    ...dnsPrefixes,
+    ...listedRoutes(mesh.allow),
+  ]).peers;
   const leaders = leadersOf(mesh);
   const leaderKeys = new Set(leaders.map(({ publicKey }) => publicKey));
   const findExclusions = exclusionFinder(request.networks, [...request.direct, ...endpointsOf(peers)]);

@@ -10,6 +10,7 @@ import { InputError } from "../runtime/index.ts";
 import type { SecretKey } from "../wireguard/index.ts";
 import { ApiServerAddresses } from "./api-server.ts";
 import { DEFAULT_ADDRESS, type Identity, whyNotUsable } from "./identity.ts";
+import { type AccessChoice, accessFor, accessWarnings } from "./peers/access.ts";
 import { poolsFor } from "./peers/addresses.ts";
 import { readClusterDns } from "./peers/cluster-dns.ts";
 import type { PeerRequest } from "./peers/register.ts";
@@ -33,7 +34,7 @@ export const THIS_PLATFORM: Platform = {
   lacksIPv6,
 };
 
-export interface ConnectOptions {
+export interface ConnectOptions extends AccessChoice {
   readonly interface: string;
   readonly mtu: number;
   /** Undefined chooses one. */
@@ -61,19 +62,27 @@ export interface Session extends Identity {
 }
 
 /** Returns the Peer if it exists. @throws InputError if this machine cannot use it */
-export function existingPeer(session: Session, { peers }: MeshSnapshot): RawObject | undefined {
+export function existingPeer(session: Session, { peers, input }: MeshSnapshot): RawObject | undefined {
   const peer = peers.find(({ metadata }) => metadata.name === session.name);
-  const reason = peer && whyNotUsable(peerFacts(projectPeer(peer)).facts, session);
+  if (peer === undefined) return undefined;
+  const { allow, expires } = session.options;
+  const reason =
+    allow.length > 0 || expires !== undefined
+      ? "it already exists, and --allow and --expires apply only to a new Peer; omit them to keep its access"
+      : whyNotUsable(peerFacts(projectPeer(peer)).facts, session, input.now);
   if (reason !== undefined) throw new InputError(`cannot connect as Peer ${session.name}: ${reason}`);
   return peer;
 }
 
 /** Describes the Peer to create. An address that is chosen automatically also avoids local networks. */
 export async function peerRequest(
-  { name, publicKey, requested, options, platform, ipv6 }: Session,
+  { name, publicKey, requested, options, platform, ipv6, report }: Session,
   client: KubeClient,
   { input }: MeshSnapshot,
+  { dns, dnsPrefixes }: Extras,
 ): Promise<PeerRequest> {
+  const access = accessFor(options, input, dns?.servers);
+  for (const warning of accessWarnings(access, dnsPrefixes, input)) report("warn", warning);
   const { used } = await readNetworks(client, input);
   const local = platform
     .networks()
@@ -86,10 +95,13 @@ export async function peerRequest(
     persistentKeepalive: options.persistentKeepalive,
     addresses: requested && [interfaceAddress(networkOf(requested).base, requested.length)],
     preferred: DEFAULT_ADDRESS,
+    access,
     ...poolsFor({ addresses: requested ? [requested.address] : [], pools: [], ipv6 }, input),
     used: [...used, ...usedAs("a network of this machine", local)],
   };
 }
+
+export type Extras = Awaited<ReturnType<typeof readExtras>>;
 
 /** With `--dns`: the cluster's DNS settings, and the prefixes to route for it, which are its servers and the Service ranges. */
 export async function readExtras({ dns: given }: Session, client: KubeClient, { input }: MeshSnapshot) {

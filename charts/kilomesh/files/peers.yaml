@@ -75,7 +75,30 @@ spec:
               required:
                 - allowedIPs
                 - publicKey
+              x-kubernetes-validations:
+                - rule: '!has(self.access) || size(self.allowedIPs) == 0'
+                  message: with spec.access, allowedIPs must be an empty list; move its items to spec.access.allowedIPs
               properties:
+                access:
+                  type: object
+                  description: Limits what the peer may reach, or for how long. Agents that cannot enforce this ignore the peer, because its allowed IPs are here too.
+                  required:
+                    - allowedIPs
+                  properties:
+                    allow:
+                      type: array
+                      description: What the peer may reach, such as `10.96.4.7:5432/tcp`, `10.0.3.0/24`, `mesh` or `internet`. Without it, the cluster's default applies.
+                      items:
+                        type: string
+                    allowedIPs:
+                      type: array
+                      description: Takes the place of `spec.allowedIPs`, which must be an empty list.
+                      items:
+                        type: string
+                    expires:
+                      type: string
+                      format: date-time
+                      description: When all access ends, in RFC 3339.
                 allowedIPs:
                   type: array
                   description: Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.

@@ -1,3 +1,8 @@
+{{- range $cluster, $_ := .Values.clusterAccess }}
+{{- if not (get ($.Values.accept | default dict) $cluster) }}
+{{- fail (printf "clusterAccess.%s needs accept.%s, because the list applies to those networks" $cluster $cluster) }}
+{{- end }}
+{{- end }}
 {{- if not (kindIs "invalid" .Values.accept) }}
 apiVersion: v1
 kind: ConfigMap
@@ -9,5 +14,8 @@ data:
   {{- range $cluster, $networks := .Values.accept }}
   {{ $cluster | quote }}: {{ join ", " $networks | quote }}
   {{- else }} {}
+  {{- end }}
+  {{- range $cluster, $entries := .Values.clusterAccess }}
+  {{ printf "_allow.%s" $cluster | quote }}: {{ join ", " $entries | quote }}
   {{- end }}
 {{- end }}

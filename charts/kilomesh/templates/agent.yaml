@@ -97,6 +97,9 @@ spec:
             {{- if eq (toString .Values.mesh.blockLocationIPs) "false" }}
             - --block-location-ips=false
             {{- end }}
+            {{- if eq (toString .Values.mesh.peerAccess) "mesh" }}
+            - --peer-access=mesh
+            {{- end }}
             {{- if eq (toString .Values.mesh.relay) "false" }}
             - --relay=false
             {{- end }}

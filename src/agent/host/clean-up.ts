@@ -17,7 +17,13 @@ import {
   readKey,
   removePodBridge,
 } from "../../linux/index.ts";
-import { type KiloEvidence, type KiloState, OWN_ANNOTATIONS } from "../../mesh/index.ts";
+import {
+  type KiloEvidence,
+  type KiloState,
+  limitedPeers,
+  NO_CHANGES,
+  OWN_ANNOTATIONS,
+} from "../../mesh/index.ts";
 import { errorMessage, sleep, stopSignal, systemClock, withTimeout } from "../../runtime/index.ts";
 import { healthPage, serveHttp } from "../../telemetry/index.ts";
 import { patchAnnotations } from "../cluster/kubernetes.ts";
@@ -57,6 +63,8 @@ export async function cleanUp(options: CleanUpOptions, print: Print, isListening
   const { host, close } = await connectHost(options);
   try {
     if (options.forKilo) {
+      // Without the firewall, the device would give limited Peers full access.
+      if (!(await attempt(() => removeLimitedPeers(host), print))) return 1;
       const isClean = ![
         await cleanHost(host, print),
         await cleanForwardRules(print),
@@ -172,6 +180,13 @@ async function connectHost(options: CleanUpOptions) {
     device.close();
   };
   return { host, close };
+}
+
+async function removeLimitedPeers(host: HostDriver): Promise<void> {
+  const peers = limitedPeers(await host.read()).map((publicKey) => ({ kind: "remove", publicKey }) as const);
+  if (peers.length === 0) return;
+  const [failure] = await host.apply({ ...NO_CHANGES, device: { peers } }, new AbortController().signal);
+  if (failure !== undefined) throw new HostError(failure.message);
 }
 
 async function cleanHost(host: HostDriver, print: Print): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** Reads what changes between reconciles, when `/status` or `/metrics` asks for it. Nothing runs otherwise. */
 import { type Address, containsAddress, isPublic } from "../../ip/index.ts";
-import type { DeviceDriver } from "../../linux/index.ts";
+import type { countAccessPackets, DeviceDriver } from "../../linux/index.ts";
 import { remoteEndsByKey, type Topology } from "../../mesh/index.ts";
 import { type Clock, errorMessage } from "../../runtime/index.ts";
 import {
@@ -28,6 +28,7 @@ export interface LiveDependencies {
   readonly forwarding: () => ForwardingStatus;
   readonly paths?: () => PathStatus;
   readonly failover?: () => FailoverStatus | undefined;
+  readonly countAccessPackets?: typeof countAccessPackets;
   readonly metrics: AgentMetrics;
   readonly clock: Clock;
 }
@@ -105,10 +106,23 @@ export class LiveReader {
     const cpuBefore = process.cpuUsage();
     const { tunnels, standbyTunnels } = await this.#tunnels();
     setTunnelMetrics(metrics, this.#options.interface, tunnels, standbyTunnels);
+    await this.#refreshAccessMetrics();
     const { user, system } = process.cpuUsage(cpuBefore);
     // The process's CPU time includes any reconcile that ran meanwhile, so the pause needs an upper bound.
     const pause = Math.min(MAX_REUSE_MS, ((user + system) / 1_000) * REUSE_PER_CPU_TIME);
     this.#refreshDueAt = start + Math.max(REUSE_MS, pause);
+  }
+
+  /** Each count starts an nft process, so only gateways that have Peers read them. */
+  async #refreshAccessMetrics(): Promise<void> {
+    const { metrics, plan, countAccessPackets } = this.#deps;
+    const hasPeers = Boolean(plan()?.peers.size);
+    const counts = [];
+    for (const verdict of hasPeers ? (["allowed", "denied"] as const) : [])
+      counts.push({ verdict, packets: await countAccessPackets?.(verdict).catch(() => undefined) });
+    metrics.accessPackets.clear();
+    for (const { verdict, packets } of counts)
+      if (packets !== undefined) metrics.accessPackets.add(packets, { verdict });
   }
 
   /** Never rejects, because a hung device must not fail the whole scrape or status. */

@@ -55,6 +55,11 @@ export function createAgentMetrics() {
       name: "kilomesh_evicted_ranges",
       help: "Ranges of deleted Nodes that were ever unblocked because the block list was full.",
     }),
+    accessPackets: registry.counter({
+      name: "kilomesh_access_packets_total",
+      help: "Packets from Peers and joined clusters that access lists have checked, and those for metadata addresses. `verdict` is `allowed` or `denied`.",
+      labels: ["verdict"],
+    }),
     applies: registry.counter({
       name: "kilomesh_applies_total",
       help: "Reconciles that changed this host.",

@@ -36,14 +36,19 @@ function pick(
 }
 
 function peerSpec(spec: Fields): PeerSpec {
-  const { allowedIPs, endpoint, publicKey, presharedKey, persistentKeepalive } = spec;
+  const { allowedIPs, endpoint, publicKey, presharedKey, persistentKeepalive, access } = spec;
   return {
     allowedIPs: listOf(allowedIPs),
     publicKey: stringOf(publicKey),
     presharedKey: stringOf(presharedKey),
     persistentKeepalive: numberOf(persistentKeepalive),
     endpoint: isAbsent(endpoint) ? undefined : peerEndpoint(fieldsOf(endpoint)),
+    ...(!isAbsent(access) && { access: peerAccess(fieldsOf(access)) }),
   };
+}
+
+function peerAccess({ allowedIPs, allow, expires }: Fields): PeerSpec["access"] {
+  return { allowedIPs: listOf(allowedIPs), allow: listOf(allow), expires: stringOf(expires) };
 }
 
 /** Keeps both the current `dnsOrIP` form and the plain `ip` form of older Kilo versions. */

@@ -7,8 +7,10 @@ import {
   ACCEPT_NAMESPACE,
   type Compatibility,
   type Encapsulation,
+  FAILOVER_PORT,
   type Granularity,
   type MeshOptions,
+  PEER_ACCESS,
 } from "../../mesh/index.ts";
 import {
   autoIntegerFlag,
@@ -96,6 +98,12 @@ export const TOPOLOGY_FLAGS = {
     name: "block-location-ips",
     default: true,
     help: "Block the allowed-location-ips of other locations while the mesh cannot reach them, instead of using the host's other routes",
+  }),
+  peerAccess: choiceFlag({
+    name: "peer-access",
+    choices: PEER_ACCESS,
+    default: "any",
+    help: "What Peers and joined clusters without an access list may reach; mesh is pods, nodes, --service-cidr and allowed-location-ips",
   }),
 } as const;
 
@@ -231,7 +239,7 @@ export const AGENT_FLAGS = {
   failoverPort: integerFlag({
     name: "failover-port",
     value: "PORT",
-    default: 1108,
+    default: FAILOVER_PORT,
     min: 1,
     max: 65_535,
     help: "UDP port of failover messages; the same on all agents",
@@ -278,6 +286,7 @@ export function meshOptions(values: FlagValues<typeof TOPOLOGY_FLAGS>): MeshOpti
     cni: values.cni,
     routeInternalIP: values.routeInternalIP,
     blockLocationIPs: values.blockLocationIPs,
+    peerAccess: values.peerAccess,
   };
 }
 

@@ -63,6 +63,7 @@ export const PeerManifest = Type.Object(
       endpoint: Fields({ dnsOrIP: Fields({ dns: Text, ip: Text }), ip: Text, port: Integer }),
       persistentKeepalive: Integer,
       presharedKey: Text,
+      access: Fields({ allowedIPs: Texts, allow: Texts, expires: Text }, STRICT),
     }),
   },
   TOP_LEVEL,

@@ -3,6 +3,7 @@ import {
   type CniState,
   type Firewall,
   type FirewallChange,
+  formatTime,
   type HostChanges,
   type HostState,
   type IpipLink,
@@ -102,6 +103,10 @@ function setLines(firewall: Firewall | undefined): string[] {
   const sets = setsOf(firewall).map(([name, set]) => `${name}: ${texts(set).join(" ") || "(empty)"}`);
   if (firewall.overlayPorts?.length)
     sets.push(`UDP ${firewall.overlayPorts.join(", ")}: only to overlay_direct or through the mesh`);
+  for (const { sources, allow, expiresAt } of firewall.access ?? []) {
+    const until = expiresAt === undefined ? "" : ` until ${formatTime(expiresAt)}`;
+    sets.push(`${texts(sources).join(" ")} may reach ${texts(allow).join(" ") || "nothing"}${until}`);
+  }
   const { remoteInternalLink: link, remoteInternalLink6: link6 } = firewall;
   if (link !== undefined)
     sets.push(`remote_internal is reached via ${link}${link6 ? ` (IPv6: ${link6})` : ""}`);

@@ -96,6 +96,7 @@ describe("the values for", () => {
       "networkPolicy.enabled": false,
       "networkPolicy.ipFamilies": ["IPv4"],
       "agent.checkIns": false,
+      "mesh.peerAccess": "mesh",
     });
     assert.equal(proposal({ configMaps }, "other").values["api.server"], "https://api.example:6443");
   });

@@ -57,6 +57,11 @@ export function propose(survey: Survey, namespace: string, replacesCni = false):
         ? { title: "Tunnel subnet", text: "the one that you give, because none is known to be free" }
         : { title: "Tunnel subnet", text: subnet, values: { "mesh.subnet": subnet } },
       {
+        title: "Peers may reach",
+        text: "the mesh only, unless they have an access list",
+        values: { "mesh.peerAccess": "mesh" },
+      },
+      {
         title: "Check-ins",
         text: "off; agents rely on the kubelets' heartbeats",
         values: { "agent.checkIns": false },

@@ -10,6 +10,7 @@ const TOPOLOGY_FLAG_NAMES = [
   "local",
   "mesh-granularity",
   "mtu",
+  "peer-access",
   "port",
   "route-internal-ip",
   "service-cidr",

@@ -14,6 +14,7 @@ import { errorMessage, Semaphore } from "../../runtime/index.ts";
 import type { FirewallDriver, LinkNames } from "../drivers.ts";
 import type { NetlinkAddon } from "../netlink/index.ts";
 import { requireTools } from "../tools.ts";
+import { rejectsTime } from "./access.ts";
 import { rejectsLinkKinds } from "./barrier.ts";
 import { TABLE, TABLE_FAMILY, type TableLinks } from "./chain.ts";
 import { deleteUnmasqueradedFlows } from "./conntrack.ts";
@@ -161,6 +162,8 @@ class NftablesDriver implements FirewallDriver {
         return this.#replace({ ...firewall, lacksMssClamp: true }, signal);
       if (!firewall.lacksLinkKinds && rejectsLinkKinds(stderr))
         return this.#replace({ ...firewall, lacksLinkKinds: true }, signal);
+      if (!firewall.lacksTime && rejectsTime(stderr))
+        return this.#replace({ ...firewall, lacksTime: true }, signal);
       throw error;
     }
   }

@@ -1,6 +1,6 @@
 /**
- * The chains and rules of kg's nftables table. Their number is fixed: everything that grows with the mesh is
- * in sets.
+ * The chains and rules of kg's nftables table. Apart from access lists, their number is fixed: everything that grows
+ * with the mesh is in sets.
  */
 import {
   type AnySetName,
@@ -9,6 +9,7 @@ import {
   SET_NAMES,
   VXLAN_PORT,
 } from "../../mesh/index.ts";
+import { accessChains } from "./access.ts";
 import { barrierChains } from "./barrier.ts";
 import {
   FILTER_PRIORITY,
@@ -66,6 +67,7 @@ export function fixedChains(firewall: Firewall, links: TableLinks): FixedChain[]
     ...(sets.transit ? [transitChain(families, mesh)] : []),
     ...(firewall.seesHalves ? [prerouting] : []),
     ...(firewall.probesFromPort ? directProbeChains(firewall.probesFromPort, mesh) : []),
+    ...accessChains(firewall, mesh),
     ...(firewall.lacksMssClamp ? [] : mssClampChains(links)),
   ];
 }

@@ -3,11 +3,14 @@
  * again and compare the digests.
  */
 import type { Firewall } from "../../mesh/index.ts";
+import { describeLists, readLists } from "./access.ts";
 import type { FixedChain, TableLinks } from "./chain.ts";
 
 export const SETTINGS_CHAIN = "settings";
 
-type Settings = Omit<Firewall, "sets" | "outdated">;
+const ACCESS_PREFIX = "kilomesh: access ";
+
+type Settings = Omit<Firewall, "sets" | "outdated" | "access">;
 
 const flag = () => true;
 const word = ([first]: string[]) => first;
@@ -26,6 +29,7 @@ const PARSERS: Record<keyof Settings | `${keyof TableLinks}Link`, (words: string
   remoteInternalLink6: word,
   lacksMssClamp: flag,
   lacksLinkKinds: flag,
+  lacksTime: flag,
   meshLink: word,
   privateLink: word,
   tunnelLink: word,
@@ -38,14 +42,25 @@ export function settingsChain(firewall: Firewall, links: TableLinks): FixedChain
     const words = value === true ? [] : [value].flat();
     return value === undefined ? [] : { text: "continue", comment: ["kilomesh:", name, ...words].join(" ") };
   });
-  return { name: SETTINGS_CHAIN, rules };
+  const lists = firewall.access ? ["lists", ...describeLists(firewall.access)] : [];
+  return {
+    name: SETTINGS_CHAIN,
+    rules: [...rules, ...lists.map((line) => ({ text: "continue", comment: ACCESS_PREFIX + line }))],
+  };
 }
 
-export function readSettings(comments: readonly string[]): { settings: Settings; links: TableLinks } {
+export function readSettings(comments: readonly string[]): {
+  settings: Omit<Firewall, "sets">;
+  links: TableLinks;
+} {
   const entries = comments.flatMap((comment) => {
     const [, name = "", ...words] = comment.split(" ");
     return Object.hasOwn(PARSERS, name) ? [[name, PARSERS[name as keyof typeof PARSERS](words)]] : [];
   });
   const { meshLink, privateLink, tunnelLink, ...settings } = Object.fromEntries(entries);
+  const lists = comments.flatMap((each) =>
+    each.startsWith(ACCESS_PREFIX) ? each.slice(ACCESS_PREFIX.length) : [],
+  );
+  if (lists.length > 0) settings.access = readLists(lists);
   return { settings, links: { mesh: meshLink, private: privateLink, tunnel: tunnelLink } };
 }

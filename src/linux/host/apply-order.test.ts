@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { parsePrefix } from "../../ip/index.ts";
-import { type LinkChange, MAIN_TABLE } from "../../mesh/index.ts";
+import { type LinkChange, MAIN_TABLE, NO_CHANGES } from "../../mesh/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import { generateKey } from "../index.ts";
-import { applyInOrder, type MeshResult } from "./apply-order.ts";
+import { type ApplySteps, applyInOrder, type MeshResult } from "./apply-order.ts";
 
 interface Options {
   readonly result?: MeshResult;
@@ -78,4 +78,27 @@ test("a follower's device has its peers before traffic moves to it", async () =>
     "peers",
     "routes",
   ]);
+});
+
+test("access lists are written between the addresses that Peers lose and those that they gain", async () => {
+  const named = (name: string) => ({ peers: [{ kind: "remove", publicKey: name as PublicKey } as const] });
+  const changes = {
+    ...NO_CHANGES,
+    firewall: { kind: "elements", sets: [] },
+    access: { first: named("first"), ifFirewallFails: named("fallback") },
+    device: named("rest"),
+  } as const;
+  const orderIf = async (failing?: string) => {
+    const order: string[] = [];
+    const works = (step: string) => order.push(step) > 0 && step !== failing;
+    const steps: Partial<ApplySteps> = {
+      changeMesh: ({ device }) => (works(device?.peers[0]?.publicKey ?? "") ? "configured" : "unconfigured"),
+      changeFirewall: () => works("firewall"),
+    };
+    await applyInOrder(changes, steps as ApplySteps);
+    return order;
+  };
+  assert.deepEqual(await orderIf(), ["first", "firewall", "rest"]);
+  assert.deepEqual(await orderIf("firewall"), ["first", "firewall", "fallback"]);
+  assert.deepEqual(await orderIf("first"), ["first", "fallback"]);
 });

@@ -44,22 +44,40 @@ export async function applyInOrder(
   steps: ApplySteps,
   signal?: AbortSignal,
 ): Promise<void> {
-  const { tunnel, setRoutes, addRules, firewall, removeRoutes, removeRules, cni } = changes;
+  const { access, firewall } = changes;
+  let isApplied: boolean | undefined;
+  const changeFirewall = async () => {
+    isApplied ??= firewall === undefined || (await steps.changeFirewall(firewall));
+    return isApplied;
+  };
+  if (access === undefined) return applyRest(changes, steps, changeFirewall, signal);
+  // While a Peer still has an address that it should have lost, the list for that address must stay.
+  if (access.first && (await steps.changeMesh({ device: access.first })) !== "configured") isApplied = false;
+  const device = (await changeFirewall()) ? changes.device : access.ifFirewallFails;
+  return applyRest({ ...changes, device }, steps, changeFirewall, signal);
+}
+
+/** @param changeFirewall writes only on its first call */
+async function applyRest(
+  changes: HostChanges,
+  steps: ApplySteps,
+  changeFirewall: () => Promise<boolean>,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const { tunnel, setRoutes, addRules, removeRoutes, removeRules, cni } = changes;
   // Once the device accepts a source, replies to it need their route, or they take the default one unencrypted.
   // Routes cannot use a link that is still being set up, so it comes first, normally without its peers.
   const [beforeRoutes, afterRoutes] = splitMeshChanges(changes);
   const link = beforeRoutes === undefined ? "configured" : await steps.changeMesh(beforeRoutes);
   if (tunnel !== undefined) steps.changeTunnel(tunnel);
   const { vxlan, addresses } = changes;
-  const changeFirewall = async () => firewall === undefined || (await steps.changeFirewall(firewall));
-  const isGuarded = typeof vxlan === "object" ? await changeFirewall() : undefined;
-  if (vxlan !== undefined && isGuarded !== false) steps.changeVxlan(vxlan);
+  if (vxlan === "remove" || (vxlan !== undefined && (await changeFirewall()))) steps.changeVxlan(vxlan);
   if (addresses !== undefined) steps.setAddresses(addresses);
   signal?.throwIfAborted();
   if (setRoutes.length > 0) steps.setRoutes(setRoutes, link !== "missing");
   if (addRules.length > 0) steps.addRules(addRules);
   if (link === "configured") await steps.changeMesh(afterRoutes);
-  const hasFirewall = isGuarded ?? (await changeFirewall());
+  const hasFirewall = await changeFirewall();
   signal?.throwIfAborted();
   if (removeRoutes.length > 0) steps.removeRoutes(removeRoutes);
   if (removeRules.length > 0) steps.removeRules(removeRules);

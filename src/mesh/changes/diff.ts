@@ -8,6 +8,7 @@ import {
   diffDevice,
   isEmptyDeviceChange,
 } from "../../wireguard/index.ts";
+import { listsKey, orderAccessChange } from "../access/order.ts";
 import type { FirewallChange, HostChanges, LinkChange, SetChange } from "../host-changes.ts";
 import {
   type CniState,
@@ -39,12 +40,15 @@ export function* diffHostInSteps(
 ): Steps<HostChanges> {
   const routes = yield* compareRoutes(desired.routes, actual.routes);
   yield;
-  const device = diffMeshDevice(desired.mesh, actual.mesh, context);
+  const observed = actual.mesh && toDeviceStatus(actual.mesh.device);
+  const device = orderAccessChange(desired, actual, observed, context) ?? {
+    device: diffMeshDevice(desired.mesh, observed, context),
+  };
   yield;
   const rules = compareLists(desired.rules, actual.rules, ruleKey);
   return {
     mesh: desired.mesh && diffLink(desired.mesh, actual.mesh),
-    device,
+    ...device,
     tunnel: diffIpipLink(desired, actual.tunnel),
     ...diffDualStack(desired, actual),
     setRoutes: routes.missing,
@@ -105,11 +109,10 @@ function diffLink(desired: LinkState, actual: LinkState | undefined): LinkChange
 
 function diffMeshDevice(
   desired: MeshLink | undefined,
-  actual: MeshLink | undefined,
+  device: DeviceStatus | undefined,
   context: DiffContext,
 ): DeviceChange | undefined {
   if (desired === undefined) return undefined;
-  const device = actual && toDeviceStatus(actual.device);
   const change = diffDevice(desired.device, device, context);
   return isEmptyDeviceChange(change) ? undefined : change;
 }
@@ -131,7 +134,8 @@ function diffFirewall(
 
 /** Leaves out what the driver adds to an observed table. */
 function rulesKey(firewall: Firewall): string {
-  const { sets: _, lacksMssClamp: _clamp, lacksLinkKinds: _kinds, ...settings } = firewall;
+  const { sets: _, lacksMssClamp: _clamp, lacksLinkKinds: _kinds, lacksTime: _time, ...rest } = firewall;
+  const settings = { ...rest, access: listsKey(firewall.access) };
   const defined = Object.entries(settings).filter(([, value]) => value !== undefined);
   return JSON.stringify([setsOf(firewall).map(([name]) => name), defined.sort()]);
 }

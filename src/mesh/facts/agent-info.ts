@@ -142,6 +142,14 @@ export function withoutCheckIn(node: NodeObject): NodeObject {
   return { ...node, metadata: { ...node.metadata, annotations }, kubeletTag: undefined };
 }
 
+/** The names of the nodes with Kilo's agent or that of version 0.1.0, which ignore `spec.access`. */
+export function lacksAccessLists(nodes: readonly NodeObject[]): string[] {
+  return nodes
+    .filter((node) => annotationsOf(node)[ANNOTATIONS.key] !== undefined)
+    .filter((node) => !runsKilomesh(node) || agentInfoOf(node).version === "0.1.0")
+    .map(({ metadata }) => metadata.name);
+}
+
 /** Cheaper than `agentInfoOf`, for code that visits every node. */
 export function agentLevel(node: NodeObject): number {
   return runsKilomesh(node) ? Number(/\+level([1-9]\d{0,3})[+ ]/.exec(textOf(node))?.[1] ?? 1) : 0;

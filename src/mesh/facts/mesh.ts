@@ -81,7 +81,7 @@ export function* readMesh(input: MeshInput): Steps<MeshFacts> {
     // `withoutClones` explains a withheld key.
     ...exclusions.filter((_problem, index) => allNodes[index]?.withheldKey === undefined),
     ...ready.filter(({ name }) => stale.has(name)).map(lateProblem),
-    ...allPeers.map(whyPeerNotReady),
+    ...allPeers.map((peer) => whyPeerNotReady(peer, input.now)),
     ...findClockSkew(allNodes, input.hostname, liveness).map((skew) => clockProblem(skew, input.hostname)),
     ...ready.map((node) => granularityProblem(node, mode, input)),
   ];
@@ -92,7 +92,7 @@ export function* readMesh(input: MeshInput): Steps<MeshFacts> {
     readyNodes: ready.filter(fits),
     staleNodes: staleNodes.filter(fits),
     peers: allPeers,
-    readyPeers: allPeers.filter(isReadyPeer),
+    readyPeers: allPeers.filter((peer) => isReadyPeer(peer, input.now)),
     problems: problems.filter((problem) => problem !== undefined),
   };
 }

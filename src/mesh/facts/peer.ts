@@ -16,9 +16,10 @@ import {
   SecretKey,
   socketEndpoint,
 } from "../../wireguard/index.ts";
+import { type AccessEntry, readAccessList, readExpiry } from "../access/list.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { ACCEPT_CONFIG_MAP, CLUSTERMESH_LABELS } from "../names.ts";
-import type { PeerObject } from "../objects.ts";
+import type { PeerAccessSpec, PeerObject } from "../objects.ts";
 import { type Problem, type ProblemReason, peerProblem, quoted } from "../problems.ts";
 import type { Acceptance } from "./acceptance.ts";
 import { readBareAddress, readKeepalive } from "./annotations.ts";
@@ -50,6 +51,15 @@ export interface PeerFacts extends Claimant, PeerGateways {
   readonly persistentKeepalive: number;
   /** Whether it represents a node of a joined cluster. */
   readonly isFromClusterMesh: boolean;
+  /** Defined if it has `spec.access`. */
+  readonly access?: PeerLimits | undefined;
+}
+
+export interface PeerLimits {
+  /** Empty if anything in `spec.access` is invalid. Undefined if the cluster's default applies. */
+  readonly allow: readonly AccessEntry[] | undefined;
+  /** Unix seconds. */
+  readonly expiresAt: number | undefined;
 }
 
 /**
@@ -116,7 +126,30 @@ class PeerReader {
       allowedIPs: uniquePrefixes(written.map(networkOf)),
       persistentKeepalive: this.#keepalive(),
       isFromClusterMesh: this.#isFromClusterMesh,
+      ...(this.#spec.access && { access: this.#limits(this.#spec.access) }),
     };
+  }
+
+  #limits({ allow, expires }: PeerAccessSpec): PeerLimits {
+    const list = allow && readAccessList(allow);
+    const expiresAt = expires === undefined ? undefined : readExpiry(expires);
+    const errors = [
+      ...(list?.errors ?? []).map((error) => ["spec.access.allow", error]),
+      expires !== undefined &&
+        expiresAt === undefined && [
+          "spec.access.expires",
+          `${quoted(expires)} is not a time such as 2030-01-31T18:00:00Z`,
+        ],
+      this.#spec.allowedIPs?.length && [
+        "spec.allowedIPs",
+        "spec.allowedIPs is not empty, so agents without access lists do not limit it; move them to spec.access.allowedIPs",
+      ],
+      // A hub could otherwise give its clusters more than this cluster's default.
+      this.#isFromClusterMesh && ["spec.access", "the Peer of a joined cluster cannot have spec.access"],
+    ].filter((error) => Array.isArray(error));
+    for (const [field = "", error] of errors)
+      this.#report("access-list-invalid", `may reach nothing, because ${error}`, field);
+    return { allow: errors.length > 0 ? [] : list?.allow, expiresAt };
   }
 
   /** An invalid public or preshared key is reported by `whyPeerNotReady`, not here. */
@@ -135,8 +168,14 @@ class PeerReader {
   #allowedIPs(): InterfaceAddress[] {
     const found: InterfaceAddress[] = [];
     let excess = 0;
-    for (const [index, text] of (this.#spec.allowedIPs ?? []).entries()) {
-      const field = `spec.allowedIPs[${index}]`;
+    const { allowedIPs } = this.#spec;
+    // The admission policy for a hub checks only `spec.allowedIPs` against the accepted networks.
+    const access = this.#isFromClusterMesh ? undefined : this.#spec.access;
+    const written = [
+      ...(allowedIPs ?? []).map((text, at) => ({ text, field: `spec.allowedIPs[${at}]` })),
+      ...(access?.allowedIPs ?? []).map((text, at) => ({ text, field: `spec.access.allowedIPs[${at}]` })),
+    ];
+    for (const { text, field } of written) {
       const parsed = parseInterfaceAddress(text);
       if (parsed === undefined) {
         this.#report(

@@ -39,8 +39,11 @@ export function lateProblem(node: NodeFacts): Problem {
   return nodeProblem(node.name, "node-late", message);
 }
 
-/** Returns the first reason to exclude the Peer, or undefined if it is ready. */
-export function whyPeerNotReady(peer: PeerFacts): Problem | undefined {
+/**
+ * Returns the first reason to exclude the Peer, or undefined if it is ready.
+ * @param now Unix seconds; without it, the expiry is not checked
+ */
+export function whyPeerNotReady(peer: PeerFacts, now = -1): Problem | undefined {
   if (peer.publicKey === undefined)
     return peerProblem(
       peer.name,
@@ -49,12 +52,8 @@ export function whyPeerNotReady(peer: PeerFacts): Problem | undefined {
       "spec.publicKey",
     );
   if (peer.allowedIPs.length === 0) {
-    return peerProblem(
-      peer.name,
-      "peer-without-allowed-ips",
-      "spec.allowedIPs has no usable prefix",
-      "spec.allowedIPs",
-    );
+    const field = peer.access ? "spec.access.allowedIPs" : "spec.allowedIPs";
+    return peerProblem(peer.name, "peer-without-allowed-ips", `${field} has no usable prefix`, field);
   }
   if (peer.presharedKeyInvalid) {
     return peerProblem(
@@ -64,11 +63,19 @@ export function whyPeerNotReady(peer: PeerFacts): Problem | undefined {
       "spec.presharedKey",
     );
   }
+  const expiresAt = peer.access?.expiresAt;
+  if (expiresAt !== undefined && now >= expiresAt)
+    return peerProblem(
+      peer.name,
+      "peer-expired",
+      `expired at ${formatTime(expiresAt)}`,
+      "spec.access.expires",
+    );
   return undefined;
 }
 
-export function isReadyPeer(peer: PeerFacts): peer is ReadyPeer {
-  return whyPeerNotReady(peer) === undefined;
+export function isReadyPeer(peer: PeerFacts, now?: number): peer is ReadyPeer {
+  return whyPeerNotReady(peer, now) === undefined;
 }
 
 /** Gives a time instead of an age, so that the message stays the same while the problem lasts. */
@@ -79,7 +86,7 @@ function lastCheckIn({ lastSeen }: NodeFacts): string {
 }
 
 /** Formats Unix seconds as RFC 3339 in UTC. */
-function formatTime(seconds: number): string {
+export function formatTime(seconds: number): string {
   const time = new Date(seconds * 1000);
   return Number.isNaN(time.getTime()) ? `${seconds}` : time.toISOString().replace(".000Z", "Z");
 }

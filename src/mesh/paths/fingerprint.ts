@@ -1,6 +1,7 @@
 /** Reduces the planner's input to what affects the plan, so that two inputs can be compared cheaply. */
 import { evaluateLiveness, findClockSkew } from "../../health/index.ts";
 import { type Address, isLocal } from "../../ip/index.ts";
+import { readExpiry } from "../access/list.ts";
 import { withoutCheckIn } from "../facts/agent-info.ts";
 import { lastSeenOf } from "../facts/annotations.ts";
 import { meshMode } from "../facts/mode.ts";
@@ -89,6 +90,10 @@ function hostFingerprint(input: PlanInput): unknown {
     ...host,
     proxiedApiServers: own.apiServerBypassesMesh ? own.proxiedApiServers : undefined,
     stale: checkIns.filter((node) => !live.isAlive(node, timing)),
+    expired: peers.flatMap(({ metadata, spec }) => {
+      const expiresAt = spec?.access?.expires === undefined ? undefined : readExpiry(spec.access.expires);
+      return expiresAt !== undefined && now >= expiresAt ? metadata.name : [];
+    }),
     // The problem's message is no more precise than this.
     skews: findClockSkew(checkIns, input.hostname, live).map(({ name, seconds }) => [
       name,

@@ -7,6 +7,7 @@ import {
   type Prefix,
 } from "../../ip/index.ts";
 import { formatEndpoint, type PeerConfig } from "../../wireguard/index.ts";
+import type { AccessEntry } from "../access/list.ts";
 import { isStandbyPeer, MAX_PEER_GATEWAYS } from "../facts/peer-gateways.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { Mode } from "../kilo-compatibility.ts";
@@ -29,6 +30,8 @@ export interface PeerPlan {
   readonly wantedGateways: readonly string[];
   /** The Peer's allowed IPs, with host bits. */
   readonly addresses: readonly InterfaceAddress[];
+  /** Its own access list, if it has one. */
+  readonly allow?: readonly AccessEntry[] | undefined;
   /** The segments in order, then the other external Peers by name. */
   readonly peers: readonly PeerConfig[];
   /** Whether the Peer is in the mesh. If not, `problems` gives the reason and no node will answer it. */
@@ -85,6 +88,7 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
     topology,
     wantedGateways: wantedGateways(actual.topology, own.gateways, input.resolve),
     addresses: own.writtenAllowedIPs,
+    ...(own.access?.allow && { allow: own.access.allow }),
     peers: configured.peers,
     ready: isReady,
     problems: sortProblems([

@@ -9,6 +9,7 @@ import {
   subtractPrefixes,
   textsOf,
 } from "../../ip/index.ts";
+import type { AccessPlan } from "../access/plan.ts";
 import type { Firewall, IpipLink, Route, VxlanLink } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import { isEncapsulated, usesIpip } from "../overlay/index.ts";
@@ -20,6 +21,7 @@ import type { Barrier } from "./barrier.ts";
 
 export interface FirewallInput extends RoutedHost {
   readonly barrier: Barrier;
+  readonly access: AccessPlan;
   readonly tunnel: IpipLink | undefined;
   readonly vxlan?: VxlanLink | undefined;
   /** The other CNI's overlay, in add-on mode. */
@@ -36,7 +38,7 @@ interface CniOverlay {
 
 export function* planFirewall(input: FirewallInput): Steps<Firewall> {
   const planner = new FirewallPlanner(input);
-  const { cni, vicinity, options, topology, barrier } = input;
+  const { cni, vicinity, options, topology, barrier, access } = input;
   const isGateway = ownGateway(topology) !== undefined;
   yield;
   const keepSource = planner.keepSource();
@@ -50,6 +52,7 @@ export function* planFirewall(input: FirewallInput): Steps<Firewall> {
       // Includes stale nodes: a location's nodes must reach each other while the API server is down.
       location_nodes: mergePrefixes([...input.vicinity.nearIPs, ...planner.outerAddresses()]),
       ...barrier.sets,
+      ...access.sets,
       ...(isGateway && { transit: mergePrefixes(planner.transit()) }),
       ...(cni && {
         via_mesh: mergePrefixes(planner.viaMesh()),
@@ -57,6 +60,7 @@ export function* planFirewall(input: FirewallInput): Steps<Firewall> {
         leader_gateways: barrier.sets.gateway_hops,
       }),
     },
+    ...(access.lists && { access: access.lists }),
     ...(input.vxlan && { guardsVxlan: true }),
     ...(cni && { overlayPorts: [...new Set(cni.ports)].sort((a, b) => a - b) }),
     ...(usesIpip(input.options) && { guardsTunnel: true }),

@@ -84,7 +84,9 @@ test("a follower keeps its mesh link down and routes remote prefixes via its lea
 
 test("the firewall sets of a leader include an external Peer", () => {
   const plan = planHost(planInput("a1", { peers: [laptopPeer()] }));
-  assert.deepEqual(sets(plan.state), {
+  const { metadata, ...others } = sets(plan.state);
+  assert.ok(metadata?.includes("169.254.0.0/16"));
+  assert.deepEqual(others, {
     masquerade_from: ["10.5.0.1/32", "10.244.0.0/24"],
     keep_source: [
       "10.0.1.1/32",

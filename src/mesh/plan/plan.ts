@@ -7,6 +7,7 @@ import {
   textsOf,
 } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
+import { planAccess } from "../access/plan.ts";
 import { FAILOVER_LEVEL } from "../facts/agent-info.ts";
 import type { Granularity } from "../facts/annotations.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
@@ -267,8 +268,17 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     rules,
   });
   yield;
+  const link = mesh && withoutServedPrefixes(mesh, topology, ownership);
+  const access = planAccess({
+    accepts: input.accepts,
+    options,
+    claims: ownership.claims,
+    device: link?.device,
+    own: topology.own,
+    local: underlay.local,
+  });
   const state: HostState = {
-    mesh: mesh && withoutServedPrefixes(mesh, topology, ownership),
+    mesh: link,
     tunnel,
     ...dualStack.state,
     routes,
@@ -276,6 +286,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     firewall: yield* planFirewall({
       ...host,
       barrier,
+      access,
       tunnel,
       vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
@@ -312,6 +323,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
       ...localNetworks.problems(routing.claims, routing.routes),
       ...unreachable.problems,
       ...policy.problems,
+      ...access.problems,
       ...overridingRoutes(topology, binding, input.own.foreign),
       ...overlay.problems,
       ...fitted.problems,

@@ -2,8 +2,9 @@
  * What the kernel does with one packet on a host that has a given `HostState`. The firewall functions mirror
  * the rules in `linux/firewall`.
  */
-import { type Address, containsAddress, type Prefix } from "../../ip/index.ts";
+import { type Address, containsAddress, isPublic, type Prefix } from "../../ip/index.ts";
 import type { PeerConfig } from "../../wireguard/index.ts";
+import { type AccessEntry, namesMetadata, WHOLE_MESH } from "../access/list.ts";
 import type { AnySetName, Firewall, HostState, LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 
@@ -117,4 +118,24 @@ export function cniMasquerades(
 
 function inSet(set: readonly Prefix[], address: Address): boolean {
   return set.some((prefix) => containsAddress(prefix, address));
+}
+
+/**
+ * What a gateway allows from a source that arrives through WireGuard: the entries of its list that include the
+ * destination, or undefined if it has no list. Metadata addresses need an entry even then.
+ */
+export function allowingEntries(
+  firewall: Firewall | undefined,
+  { source, destination }: { readonly source: Address; readonly destination: Address },
+): readonly AccessEntry[] | undefined {
+  const has = (set: AnySetName, address: Address) =>
+    firewall?.sets[set]?.some((prefix) => containsAddress(prefix, address)) === true;
+  const isMetadata = has("metadata", destination);
+  if (!has("limited_sources", source)) return isMetadata ? [] : undefined;
+  const list = firewall?.access?.find(({ sources }) => sources.some((each) => containsAddress(each, source)));
+  const isInMesh = has("mesh_ranges", destination);
+  return (list?.allow ?? [WHOLE_MESH]).filter(({ to }) => {
+    if (typeof to === "object") return containsAddress(to, destination) && (!isMetadata || namesMetadata(to));
+    return !isMetadata && (to === "mesh" ? isInMesh : !isInMesh && isPublic(destination));
+  });
 }

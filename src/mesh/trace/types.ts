@@ -27,6 +27,8 @@ export interface Hop {
   readonly masqueraded: boolean;
   /** The route that `from` uses, such as `10.244.2.0/24 via 10.4.0.2`. Null for pods and other hosts. */
   readonly route: string | null;
+  /** The entries of an access list by which `to` lets the packet in. Absent if no list applies. */
+  readonly allowedBy?: readonly string[];
 }
 
 export interface Path {

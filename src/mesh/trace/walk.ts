@@ -4,7 +4,14 @@ import type { PeerConfig } from "../../wireguard/index.ts";
 import type { LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 import { internalIPOf, isAddOn, usesIpip } from "../overlay/index.ts";
-import { cniMasquerades, isStoppedByBarrier, masquerades, peerFor, selectRoute } from "./forwarding.ts";
+import {
+  allowingEntries,
+  cniMasquerades,
+  isStoppedByBarrier,
+  masquerades,
+  peerFor,
+  selectRoute,
+} from "./forwarding.ts";
 import { localNetworks, type Terminal, type TracedMesh, type TracedNode } from "./mesh.ts";
 import type { Hop, Path, Place, Transport } from "./types.ts";
 
@@ -172,6 +179,20 @@ export class Walk {
     return this.#leave(node, route, { route: routeText(route), masqueraded });
   }
 
+  /** A trace has no port, so the hop only records the entries that allow it. */
+  #checkAccess(place: Place): Path | undefined {
+    if (place.kind !== "node" || this.#journey.request !== undefined) return undefined;
+    const firewall = this.#mesh.node(place.name)?.state.firewall;
+    const [source, destination] = [this.#source, this.#destination];
+    const allowedBy = allowingEntries(firewall, { source, destination })?.map(({ text }) => text);
+    const last = this.#hops.at(-1);
+    if (allowedBy === undefined || last === undefined) return undefined;
+    this.#hops.splice(-1, 1, { ...last, allowedBy });
+    if (allowedBy.length > 0) return undefined;
+    const reason = `${placeText(place)} denies it: no access list allows ${source.text} to reach ${destination.text}`;
+    return this.#fail(reason, last.from);
+  }
+
   #leave(node: TracedNode, route: SelectedRoute, details: Partial<Hop>): Position | Path {
     const mesh = this.#mesh;
     const destination = this.#destination;
@@ -230,7 +251,8 @@ export class Walk {
     if (tunnel.endpoint === undefined && back.endpoint === undefined)
       return this.#fail(`neither ${placeText(place)} nor ${placeText(far)} has an endpoint for the other`);
     this.#addHop(place, far, "wireguard", details);
-    if (this.#tunnelFor(far, this.#source)?.publicKey === key) return { place: far, input: "mesh" };
+    if (this.#tunnelFor(far, this.#source)?.publicKey === key)
+      return this.#checkAccess(far) ?? { place: far, input: "mesh" };
     return this.#fail(
       `${placeText(far)} drops the packet: ${this.#source.text} is not among its allowed IPs for ${placeText(place)}`,
       this.#journey.from,

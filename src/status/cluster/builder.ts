@@ -284,7 +284,7 @@ export class ClusterStatusBuilder {
       cluster: object.metadata.labels?.[CLUSTERMESH_LABELS.source],
       allowedIPs: facts.allowedIPs.map(({ text }) => text),
       endpoint: endpoint ?? (facts.endpoint && formatEndpoint(facts.endpoint)),
-      excludedBecause: whyPeerNotReady(facts)?.message,
+      excludedBecause: whyPeerNotReady(facts, this.#input.now)?.message,
       ...tunnelCounts(counts),
       handshakeAgeSeconds,
       traffic,

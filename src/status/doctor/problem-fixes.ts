@@ -12,6 +12,7 @@ const warning = (fix: string): Advice => ({ severity: "warning", fix });
 
 /** A problem is an error if it takes a node or Peer out of the mesh, or misroutes traffic. */
 export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
+  "access-list-invalid": error("Correct what the message names. The Peer then has access again at once."),
   "address-ignored": warning("Use an address that other hosts can reach, or remove the annotation."),
   "address-in-subnet": warning(
     "Give the node another address, or start all agents with a `--subnet` that nothing else uses.",
@@ -95,6 +96,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "location-ip-over-underlay": warning(
     "Use smaller prefixes in `allowed-location-ips` that exclude the address in the message.",
   ),
+  "expiry-unsupported": warning(
+    "Upgrade to Linux 5.4 or newer, or remove `spec.access.expires` from the Peers.",
+  ),
   "mss-clamp-unsupported": warning("Upgrade the kernel, or allow ICMP errors to reach the pods."),
   "name-unresolved": warning(
     "Check the name, and DNS on the host that reports it. The agent retries the lookup.",
@@ -113,6 +117,7 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
     "Start kube-controller-manager with `--allocate-node-cidrs`, or set `spec.podCIDR`.",
   ),
   "option-refused": warning("Remove the option, or replace the remaining Kilo agents."),
+  "peer-expired": warning("Remove it with `kgctl peer remove`, or set a later `spec.access.expires`."),
   "peer-invalid": warning("Correct the field named in the message."),
   "peer-not-accepted": warning(
     "If the prefix is legitimate, add it to that cluster's entry in the `clustermesh-accept` ConfigMap. Otherwise contact the administrator of the ClusterMesh.",
@@ -124,9 +129,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
     "Unless the overlap is intended, choose allowed IPs outside the pod CIDRs, the subnet and the node addresses.",
   ),
   "peer-too-large": error("Use fewer, larger prefixes. The limit is 10,000 per Peer."),
-  "peer-without-allowed-ips": error("Add at least one prefix to `spec.allowedIPs`."),
+  "peer-without-allowed-ips": error("Add at least one prefix to the field in the message."),
   "peer-without-family": warning(
-    "Add an unused address of that family to `spec.allowedIPs`, and give it to the Peer's interface.",
+    "Add an unused address of that family to the Peer's allowed IPs, and give it to the Peer's interface.",
   ),
   "peer-without-key": error("Set `spec.publicKey` to the output of `wg pubkey`."),
   "pod-cidr-invalid": error(

@@ -33,6 +33,7 @@ import {
 import { type PeerPlan, type PlanInput, peerFacts, planPeer } from "../../mesh/index.ts";
 import { type Clock, errorMessage, InputError, sleep, systemClock } from "../../runtime/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
+import type { AccessRequest } from "./access.ts";
 import {
   findOverlap,
   freeAddresses,
@@ -55,6 +56,7 @@ export interface PeerRequest extends Pools {
   readonly preferred?: Address | undefined;
   /** What the addresses must not overlap, apart from other Peers. See `readNetworks`. */
   readonly used: readonly UsedNetwork[];
+  readonly access?: AccessRequest | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   readonly annotations?: Readonly<Record<string, string>> | undefined;
 }
@@ -103,13 +105,15 @@ export async function registerPeer(
   };
 
   try {
+    if (request.access !== undefined && projectPeer(created).spec?.access === undefined)
+      throw refusal(name, "this cluster's Peer CRD has no spec.access; upgrade Kilomesh to limit a Peer");
     for (let waits = 0, moves = 0; ; ) {
       const others = (await listPeers()).filter(({ metadata }) => metadata.name !== name);
       const prefixes = addresses.map(networkOf);
       const conflicts = others.filter((peer) => findOverlap(prefixes, peerNetworks(peer)) !== undefined);
       if (conflicts.length === 0) {
         checkKeyIsUnused(request, others);
-        return { object: await update(null, { allowedIPs: textsOf(addresses) }), addresses };
+        return { object: await update(null, addressFields(request, addresses)), addresses };
       }
       // The first name waits for the others to move, so that one client always succeeds. The wait is
       // limited, because they may have been killed.
@@ -202,8 +206,13 @@ function peerObject(request: PeerRequest, addresses: readonly InterfaceAddress[]
     apiVersion: `${PEERS.group}/${PEERS.version}`,
     kind: PEERS.kind,
     metadata: { name, labels, annotations },
-    spec: { allowedIPs: textsOf(addresses), publicKey, persistentKeepalive },
+    spec: { ...addressFields(request, addresses), publicKey, persistentKeepalive },
   };
+}
+
+function addressFields({ access }: PeerRequest, addresses: readonly InterfaceAddress[]) {
+  const allowedIPs = textsOf(addresses);
+  return access === undefined ? { allowedIPs } : { allowedIPs: [], access: { ...access, allowedIPs } };
 }
 
 /** Takes no signal: an aborted request may still create the Peer, after the check for it below. */

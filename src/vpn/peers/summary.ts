@@ -2,7 +2,17 @@
 
 import { projectPeer } from "../../api/index.ts";
 import { fieldsOf, itemsOf, type RawObject } from "../../kube/index.ts";
-import { CLUSTERMESH_LABELS, compareBytes, type PlanInput, peerFacts, planHost } from "../../mesh/index.ts";
+import {
+  type Access,
+  accessOf,
+  CLUSTERMESH_LABELS,
+  compareBytes,
+  formatTime,
+  type PeerFacts,
+  type PlanInput,
+  peerFacts,
+  planHost,
+} from "../../mesh/index.ts";
 import { PEER_WARNINGS } from "../../status/index.ts";
 import { shellQuote } from "../../text/index.ts";
 import { formatEndpoint } from "../../wireguard/index.ts";
@@ -17,9 +27,18 @@ export interface PeerSummary {
   readonly persistentKeepalive: number;
   readonly createdAt: string | null;
   readonly managedBy: PeerManager | null;
+  readonly access: AccessSummary;
   /** Whether the agents apply the whole spec. */
   readonly accepted: boolean;
   readonly problems: readonly string[];
+}
+
+export interface AccessSummary {
+  /** What any of its addresses may reach. Null means anything but metadata addresses. */
+  readonly allow: readonly string[] | null;
+  /** Where that comes from: the Peer itself, the list for its cluster, or the default. */
+  readonly setBy: Access["setBy"];
+  readonly expires: string | null;
 }
 
 export interface PeerManager {
@@ -48,6 +67,7 @@ export function summarizePeers(peers: readonly RawObject[], input: PlanInput): P
       persistentKeepalive: facts.persistentKeepalive,
       createdAt: peer.metadata.creationTimestamp ?? null,
       managedBy: managerOf(peer) ?? null,
+      access: summarizeAccess(facts, input),
       accepted: !isRejected && reported.length === 0,
       problems: isUnfinished
         ? [
@@ -57,6 +77,19 @@ export function summarizePeers(peers: readonly RawObject[], input: PlanInput): P
     };
   });
   return summaries.sort((a, b) => compareBytes(a.name, b.name));
+}
+
+function summarizeAccess(facts: PeerFacts, input: PlanInput): AccessSummary {
+  const all = facts.allowedIPs.map((prefix) => accessOf(facts, prefix, input));
+  const expiresAt = facts.access?.expiresAt;
+  const isExpired = expiresAt !== undefined && input.now >= expiresAt;
+  const open = isExpired ? undefined : all.find(({ allow }) => allow === undefined);
+  const entries = all.flatMap(({ allow = [] }) => (isExpired ? [] : allow.map(({ text }) => text)));
+  return {
+    allow: open ? null : [...new Set(entries)],
+    setBy: (open ?? all[0])?.setBy ?? "default",
+    expires: expiresAt === undefined ? null : formatTime(expiresAt),
+  };
 }
 
 export function managerOf({ metadata: { labels = {} } }: RawObject): PeerManager | undefined {

@@ -9,7 +9,11 @@ import type { Finding, Reviewer, Reviewers } from "./review.ts";
  * Only unparsable fields and a missing key reject a Peer. Missing or excessive allowed IPs and host bits
  * cause a warning, because Kilo accepts them and some Peers are created in two steps.
  */
-const REJECTED_REASONS: ReadonlySet<ProblemReason> = new Set(["peer-invalid", "peer-without-key"]);
+const REJECTED_REASONS: ReadonlySet<ProblemReason> = new Set([
+  "access-list-invalid",
+  "peer-invalid",
+  "peer-without-key",
+]);
 
 const PEER_KIND = `${PEERS.kind}.${PEERS.group}`;
 

@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -29,9 +29,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
   annotations:
     a: b
 ---
@@ -44,9 +44,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
     grafana_dashboard: "1"
 data:
   clustermesh.json: |
@@ -463,9 +463,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
 rules:
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes/status], verbs: [patch]}
@@ -490,9 +490,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: hub-joiner}
 subjects:
   - {kind: ServiceAccount, name: hub-joiner, namespace: meshes}
@@ -506,9 +506,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [f27237f1.squat.ai], verbs: [get, patch]}
@@ -524,9 +524,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
@@ -539,9 +539,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hub-joiner}
 subjects:
   - {kind: ServiceAccount, name: hub-joiner, namespace: meshes}
@@ -555,9 +555,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: hub-joiner-accept}
 subjects:
   - {kind: ServiceAccount, name: hub-joiner, namespace: meshes}
@@ -571,9 +571,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
 spec:
   replicas: 2
   selector:
@@ -605,7 +605,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: manager
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg, clustermesh]
           args:
@@ -648,9 +648,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
     release: prometheus
 spec:
   selector:
@@ -672,9 +672,9 @@ metadata:
   labels:
     app.kubernetes.io/name: joiner
     app.kubernetes.io/instance: hub
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: clustermesh-0.1.0
+    helm.sh/chart: clustermesh-0.2.0
     release: prometheus
 spec:
   # Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/operate/alerts.md.

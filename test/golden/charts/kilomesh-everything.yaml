@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -29,9 +29,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 ---
 # Source: kilomesh/templates/network-policy.yaml
 apiVersion: v1
@@ -44,7 +44,7 @@ metadata:
     app.kubernetes.io/instance: net
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: kube-router
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 ---
 # Source: kilomesh/templates/webhook.yaml
 # The webhook's permissions. A test compares them with WEBHOOK_ACCESS in src/api/permissions.ts.
@@ -56,9 +56,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 ---
 # Source: kilomesh/templates/webhook.yaml
 # The webhook stores its certificate here for all replicas. The chart creates the empty Secret, because the
@@ -71,9 +71,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 type: Opaque
 ---
 # Source: kilomesh/templates/accept.yaml
@@ -85,9 +85,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 data:
   "cluster-b": "10.2.0.0/16, 10.200.1.0/24"
   "cluster-c": ""
@@ -102,9 +102,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     grafana_dashboard: "1"
 data:
   kilomesh.json: |
@@ -573,7 +573,30 @@ spec:
               required:
                 - allowedIPs
                 - publicKey
+              x-kubernetes-validations:
+                - rule: '!has(self.access) || size(self.allowedIPs) == 0'
+                  message: with spec.access, allowedIPs must be an empty list; move its items to spec.access.allowedIPs
               properties:
+                access:
+                  type: object
+                  description: Limits what the peer may reach, or for how long. Agents that cannot enforce this ignore the peer, because its allowed IPs are here too.
+                  required:
+                    - allowedIPs
+                  properties:
+                    allow:
+                      type: array
+                      description: What the peer may reach, such as `10.96.4.7:5432/tcp`, `10.0.3.0/24`, `mesh` or `internet`. Without it, the cluster's default applies.
+                      items:
+                        type: string
+                    allowedIPs:
+                      type: array
+                      description: Takes the place of `spec.allowedIPs`, which must be an empty list.
+                      items:
+                        type: string
+                    expires:
+                      type: string
+                      format: date-time
+                      description: When all access ends, in RFC 3339.
                 allowedIPs:
                   type: array
                   description: Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.
@@ -655,9 +678,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [list, watch]}
@@ -675,7 +698,7 @@ metadata:
     app.kubernetes.io/instance: net
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: kube-router
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
   - {apiGroups: [""], resources: [endpoints, namespaces, pods, services], verbs: [list, watch]}
@@ -691,9 +714,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - apiGroups: [admissionregistration.k8s.io]
     resources: [validatingwebhookconfigurations]
@@ -710,9 +733,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: net}
 subjects:
   - {kind: ServiceAccount, name: net, namespace: mesh}
@@ -727,7 +750,7 @@ metadata:
     app.kubernetes.io/instance: net
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: kube-router
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: net-policies}
 subjects:
   - {kind: ServiceAccount, name: net-policies, namespace: mesh}
@@ -740,9 +763,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: net-webhook}
 subjects:
   - {kind: ServiceAccount, name: net-webhook, namespace: mesh}
@@ -757,9 +780,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
@@ -774,9 +797,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
@@ -790,9 +813,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [events], verbs: [list, create, patch]}
 ---
@@ -805,9 +828,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: [net-webhook], verbs: [list, watch, patch]}
 ---
@@ -820,9 +843,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: net-events-lease}
 subjects:
   - {kind: ServiceAccount, name: net, namespace: mesh}
@@ -836,9 +859,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: net-accept}
 subjects:
   - {kind: ServiceAccount, name: net, namespace: mesh}
@@ -852,9 +875,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: net-events}
 subjects:
   - {kind: ServiceAccount, name: net, namespace: mesh}
@@ -868,9 +891,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: net-webhook}
 subjects:
   - {kind: ServiceAccount, name: net-webhook, namespace: mesh}
@@ -884,9 +907,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: kilomesh
@@ -905,9 +928,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     app.kubernetes.io/component: agent
 spec:
   selector:
@@ -1050,7 +1073,7 @@ metadata:
     app.kubernetes.io/instance: net
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: kube-router
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   selector:
     matchLabels:
@@ -1146,9 +1169,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     app.kubernetes.io/component: tunnel
 spec:
   selector:
@@ -1225,9 +1248,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   replicas: 2
   selector:
@@ -1290,9 +1313,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 webhooks:
   - name: peers.kilo.squat.ai
     clientConfig:
@@ -1330,9 +1353,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     release: prometheus
 spec:
   selector:
@@ -1355,9 +1378,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     release: prometheus
 spec:
   selector:
@@ -1378,9 +1401,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     release: prometheus
 spec:
   # Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/operate/alerts.md.
@@ -1464,9 +1487,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   # This policy sees every kubelet heartbeat, so an evaluation error must not block the request.
   failurePolicy: Ignore
@@ -1506,9 +1529,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1567,9 +1590,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -1590,9 +1613,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   policyName: net-kubelets
   validationActions: [Deny]
@@ -1605,9 +1628,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   policyName: net-own-node
   validationActions: [Deny]
@@ -1620,9 +1643,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   policyName: net-own-lease
   validationActions: [Deny]
@@ -1638,9 +1661,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -1657,9 +1680,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-weight: "-2"
@@ -1675,9 +1698,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -1696,9 +1719,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-weight: "-2"
@@ -1716,9 +1739,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"
@@ -1736,9 +1759,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-weight: "-1"
@@ -1756,9 +1779,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -1804,9 +1827,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: net
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-weight: "0"

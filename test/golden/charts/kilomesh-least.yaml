@@ -9,9 +9,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 ---
 # Source: kilomesh/templates/accept.yaml
 apiVersion: v1
@@ -22,9 +22,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 data: {}
 ---
 # Source: kilomesh/templates/account.yaml
@@ -35,9 +35,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [list, watch]}
@@ -51,9 +51,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: kilomesh}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -68,9 +68,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
@@ -85,9 +85,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
@@ -101,9 +101,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [events], verbs: [list, create, patch]}
 ---
@@ -116,9 +116,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-events-lease}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -132,9 +132,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-accept}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -148,9 +148,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-events}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -165,9 +165,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     app.kubernetes.io/component: agent
 spec:
   selector:
@@ -200,7 +200,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kg
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg]
           args:
@@ -266,9 +266,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -284,9 +284,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -304,9 +304,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"
@@ -324,9 +324,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -349,7 +349,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: kgctl
-      image: kilomesh/kg:0.1.0
+      image: kilomesh/kg:0.2.0
       imagePullPolicy: IfNotPresent
       command: [kgctl, check]
       args:

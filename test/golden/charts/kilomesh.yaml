@@ -9,9 +9,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 ---
 # Source: kilomesh/templates/crds.yaml
 # Generated from src/api/crds.ts.
@@ -91,7 +91,30 @@ spec:
               required:
                 - allowedIPs
                 - publicKey
+              x-kubernetes-validations:
+                - rule: '!has(self.access) || size(self.allowedIPs) == 0'
+                  message: with spec.access, allowedIPs must be an empty list; move its items to spec.access.allowedIPs
               properties:
+                access:
+                  type: object
+                  description: Limits what the peer may reach, or for how long. Agents that cannot enforce this ignore the peer, because its allowed IPs are here too.
+                  required:
+                    - allowedIPs
+                  properties:
+                    allow:
+                      type: array
+                      description: What the peer may reach, such as `10.96.4.7:5432/tcp`, `10.0.3.0/24`, `mesh` or `internet`. Without it, the cluster's default applies.
+                      items:
+                        type: string
+                    allowedIPs:
+                      type: array
+                      description: Takes the place of `spec.allowedIPs`, which must be an empty list.
+                      items:
+                        type: string
+                    expires:
+                      type: string
+                      format: date-time
+                      description: When all access ends, in RFC 3339.
                 allowedIPs:
                   type: array
                   description: Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.
@@ -173,9 +196,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [list, watch]}
@@ -189,9 +212,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: kilomesh}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -206,9 +229,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
@@ -223,9 +246,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
@@ -239,9 +262,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 rules:
   - {apiGroups: [""], resources: [events], verbs: [list, create, patch]}
 ---
@@ -254,9 +277,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-events-lease}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -270,9 +293,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-accept}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -286,9 +309,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-events}
 subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
@@ -303,9 +326,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     app.kubernetes.io/component: agent
 spec:
   selector:
@@ -338,7 +361,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: install-cni
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg, install-cni]
           securityContext:
@@ -357,7 +380,7 @@ spec:
             - {name: cni-plugins, mountPath: /host/opt/cni/bin}
       containers:
         - name: kg
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg]
           args:
@@ -434,9 +457,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     app.kubernetes.io/component: tunnel
 spec:
   selector:
@@ -468,7 +491,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: tunnel
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kg, tunnel]
           args:
@@ -509,9 +532,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   # This policy sees every kubelet heartbeat, so an evaluation error must not block the request.
   failurePolicy: Ignore
@@ -551,9 +574,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -612,9 +635,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -635,9 +658,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   policyName: kilomesh-kubelets
   validationActions: [Deny]
@@ -650,9 +673,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   policyName: kilomesh-own-node
   validationActions: [Deny]
@@ -665,9 +688,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
 spec:
   policyName: kilomesh-own-lease
   validationActions: [Deny]
@@ -683,9 +706,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -702,9 +725,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-weight: "-2"
@@ -720,9 +743,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-2"
@@ -741,9 +764,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-weight: "-2"
@@ -761,9 +784,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "-1"
@@ -781,9 +804,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-weight: "-1"
@@ -801,9 +824,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -826,7 +849,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: kgctl
-      image: kilomesh/kg:0.1.0
+      image: kilomesh/kg:0.2.0
       imagePullPolicy: IfNotPresent
       command: [kgctl, check]
       args:
@@ -847,9 +870,9 @@ metadata:
   labels:
     app.kubernetes.io/name: kilomesh
     app.kubernetes.io/instance: kilomesh
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: kilomesh-0.1.0
+    helm.sh/chart: kilomesh-0.2.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-weight: "0"
@@ -881,7 +904,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: kgctl
-          image: kilomesh/kg:0.1.0
+          image: kilomesh/kg:0.2.0
           imagePullPolicy: IfNotPresent
           command: [kgctl, clean-up]
           args:

@@ -8,6 +8,7 @@ import { InputError } from "../../../runtime/index.ts";
 import { shellQuote } from "../../../text/index.ts";
 import {
   apiServerOf,
+  type Extras,
   existingPeer,
   ownAddresses,
   peerRequest,
@@ -26,8 +27,8 @@ export async function writeConfigFile(session: Session, client: KubeClient): Pro
   const { name, options } = session;
   const mesh = await readMesh(client, session.selection);
   const isNew = existingPeer(session, mesh) === undefined;
-  const request = isNew ? await peerRequest(session, client, mesh) : undefined;
   const extras = await readExtras(session, client, mesh);
+  const request = isNew ? await peerRequest(session, client, mesh, extras) : undefined;
   const apiServer = apiServerOf(client);
   await apiServer.refresh();
   // The apps and wg-quick name the tunnel after its file.
@@ -62,7 +63,7 @@ function render(
   session: Session,
   input: PlanInput,
   direct: TunnelRequest["direct"],
-  { dns, dnsPrefixes }: Awaited<ReturnType<typeof readExtras>>,
+  { dns, dnsPrefixes }: Extras,
 ): string {
   const { name, requested, privateKey, options, report } = session;
   const mesh = planPeer(input, name);

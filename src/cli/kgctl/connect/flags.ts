@@ -4,7 +4,7 @@ import { booleanFlag, integerFlag, optionalFlag, prefixesFlag } from "../../fram
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
 import { AGENT_FLAGS, interfaceName } from "../../kg/flags.ts";
 import { MESH_FLAGS } from "../mesh-flags.ts";
-import { DNS_FLAGS, IPV6_FLAG } from "../peer/add-flags.ts";
+import { ACCESS_FLAGS, DNS_FLAGS, IPV6_FLAG } from "../peer/add-flags.ts";
 
 const allowedIP: Flag<InterfaceAddress | undefined> = {
   name: "allowed-ip",
@@ -32,6 +32,7 @@ export const CONNECT_FLAGS = {
     help: "Resolve the cluster's names with its DNS, through systemd-resolved, and route its Service range",
   }),
   ...DNS_FLAGS,
+  ...ACCESS_FLAGS,
   ipv6: IPV6_FLAG,
   privateKey: optionalFlag({
     name: "private-key",

@@ -1,6 +1,6 @@
 /** The arguments of `kgctl peer add`. */
 import { type Address, parseAddress } from "../../../ip/index.ts";
-import { quoted } from "../../../mesh/index.ts";
+import { type AccessEntry, accessEntryTexts, quoted, readAccessList } from "../../../mesh/index.ts";
 import { DEFAULT_POOL, DEFAULT_POOL6 } from "../../../vpn/peers/index.ts";
 import { parsePublicKey } from "../../../wireguard/index.ts";
 import { UsageError } from "../../framework/errors.ts";
@@ -9,6 +9,7 @@ import {
   booleanFlag,
   integerFlag,
   optionalFlag,
+  parseDuration,
   prefixesFlag,
 } from "../../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
@@ -41,6 +42,38 @@ export const DNS_FLAGS = {
     },
     (text) => (SUBDOMAIN.test(text) ? text : undefined),
     "a DNS name, such as cluster.local",
+  ),
+} as const;
+
+const allow: Flag<readonly AccessEntry[]> = {
+  name: "allow",
+  value: "TARGET,...",
+  help: "Let the new Peer reach only these, such as 10.96.4.7:5432/tcp, 10.0.3.0/24, mesh or internet",
+  default: [],
+  defaultText: "the cluster's default",
+  repeatable: true,
+  parse(text, previous = []) {
+    const texts = accessEntryTexts(text);
+    const list = readAccessList([...previous.map((entry) => entry.text), ...texts]);
+    // An empty shell variable must not turn into the cluster's default.
+    const [error] = texts.length === 0 ? ["expected a target such as 10.96.4.7:5432/tcp"] : list.errors;
+    if (error !== undefined) throw flagError(allow, error);
+    return list.allow;
+  },
+};
+
+/** About ten years. */
+const MAX_EXPIRY_MS = 87_600 * 3_600_000;
+
+export const ACCESS_FLAGS = {
+  allow,
+  expires: parsedFlag(
+    { name: "expires", value: "DURATION", help: "End the new Peer's access after this time, such as 8h" },
+    (text) => {
+      const milliseconds = parseDuration(text.replace(/^(\d+)d/, (_, days) => `${days * 24}h`)) ?? 0;
+      return milliseconds >= 1_000 && milliseconds <= MAX_EXPIRY_MS ? milliseconds : undefined;
+    },
+    "a duration from 1s to 3650d, such as 90m, 8h or 30d",
   ),
 } as const;
 
@@ -78,10 +111,11 @@ export const ADD_FLAGS = {
     help: "Resolve names with the cluster's DNS; implies --services",
   }),
   ...DNS_FLAGS,
+  ...ACCESS_FLAGS,
   allTraffic: booleanFlag({
     name: "all-traffic",
     default: false,
-    help: "Route all traffic through the cluster, including that to the internet",
+    help: "Route all traffic through the cluster, and let the Peer reach the internet",
   }),
   via: optionalFlag({
     name: "via",
@@ -128,8 +162,8 @@ export function completeAddValues(name: string, values: AddValues): AddValues {
     throw invalid("--ipv6=false cannot be used with an IPv6 address or pool");
   if (values.qr && values.publicKey !== undefined)
     throw invalid("a QR code must contain the private key, so --qr cannot be used with --public-key");
-  if (values.via !== undefined && !services && !values.allTraffic)
-    throw invalid("--via needs --services, --dns or --all-traffic");
+  if (values.via !== undefined && !services && !values.allTraffic && values.allow.length === 0)
+    throw invalid("--via needs --services, --dns, --allow or --all-traffic");
   return { ...values, dns, services, file: values.file === "-" ? undefined : values.file };
 }
 

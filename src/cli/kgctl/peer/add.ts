@@ -7,9 +7,12 @@ import type { PeerPlan } from "../../../mesh/index.ts";
 import { InputError, unlessAborted } from "../../../runtime/index.ts";
 import { shellQuote } from "../../../text/index.ts";
 import {
+  accessFor,
+  accessWarnings,
   type ClientOptions,
   chooseAddresses,
   clientConfig,
+  listedRoutes,
   nodeWarnings,
   type PeerRequest,
   planNewPeer,
@@ -64,7 +67,7 @@ interface Job {
 
 async function addPeer(job: Job, writeFile?: (text: string) => Promise<void>): Promise<number> {
   const { values, client, io, signal } = job;
-  const { input, peers, request, options } = await withProgress(io, "Reading the cluster", () =>
+  const { input, peers, request, options, warnings } = await withProgress(io, "Reading the cluster", () =>
     unlessAborted(prepare(job), signal),
   );
   const render = async (addresses: readonly InterfaceAddress[]) => {
@@ -83,7 +86,10 @@ async function addPeer(job: Job, writeFile?: (text: string) => Promise<void>): P
     const { plan, config, stdout } = await render(addresses);
     await writeFile?.(config.text);
     if (stdout !== false) await io.printConfirmed(stdout);
-    io.printError(summary(job, plan, config.gateway));
+    io.printError([
+      ...warnings.map((text) => `warning: ${text}`),
+      ...summary(job, plan, config.gateway, request),
+    ]);
     return EXIT.ok;
   } catch (error) {
     return rollBack(client, object, error);
@@ -91,7 +97,7 @@ async function addPeer(job: Job, writeFile?: (text: string) => Promise<void>): P
 }
 
 async function prepare({ name, values, client }: Job) {
-  const { input, peers } = await readMesh(client, meshSelection(values));
+  const { input, peers, daemonSet } = await readMesh(client, meshSelection(values));
   const networks = await readNetworks(client, input);
   const services = values.serviceCIDRs.length > 0 ? values.serviceCIDRs : networks.services;
   if (values.services && !values.allTraffic && services.length === 0)
@@ -109,21 +115,32 @@ async function prepare({ name, values, client }: Job) {
     persistentKeepalive: values.keepalive,
     addresses: addresses.map((address) => interfaceAddress(address, familyBits(address.family))),
     ...poolsFor({ addresses, pools, ipv6: values.ipv6 && mtu >= MIN_MTU.ipv6 }, input),
+    access: accessFor(values, input, dns?.servers),
     used: [...networks.used, ...usedAs("the Service range", values.serviceCIDRs)],
   };
   const options: ClientOptions = {
     privateKey: values.publicKey === undefined ? generated : undefined,
     mtu,
     ipv6: values.ipv6,
-    routes: values.services ? services : [],
+    routes: [...(values.services ? services : []), ...listedRoutes(values.allow)],
     dns,
     allTraffic: values.allTraffic,
     via: values.via,
   };
-  return { input, peers, request, options };
+  const warnings = accessWarnings(request.access, values.services ? services : [], input);
+  if (values.allTraffic && daemonSet === undefined && request.access?.allow === undefined)
+    warnings.push(
+      "cannot read the agents' DaemonSet; if they run with --peer-access=mesh, this Peer needs --allow mesh to reach the internet",
+    );
+  return { input, peers, request, options, warnings };
 }
 
-function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefined): string[] {
+function summary(
+  { name, values }: Job,
+  plan: PeerPlan,
+  gateway: string | undefined,
+  { access }: PeerRequest,
+): string[] {
   const { file, qr, publicKey, allTraffic } = values;
   const addresses = plan.addresses.map(({ address }) => address.text).join(", ");
   const warnings = [
@@ -151,6 +168,8 @@ function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefi
         ]
       : []),
     `Added Peer ${name} with address ${addresses}.`,
+    ...(access?.allow ? [`It may reach ${access.allow.join(", ")}.`] : []),
+    ...(access?.expires ? [`Its access ends at ${access.expires}.`] : []),
     ...(gateway === undefined
       ? []
       : [`${allTraffic ? "Other" : "Service"} traffic goes through ${gateway}.`]),

@@ -16,7 +16,7 @@ const MAX_LISTED_IPS = 3;
 export const list = defineAction({
   usage: "[FLAGS]",
   description:
-    "Shows each Peer's addresses, whether the agents accept it, and which ClusterMesh manages it. For handshakes and traffic, use kgctl status.",
+    "Shows each Peer's addresses, whether the agents accept it, which ClusterMesh manages it, and what it may reach. For handshakes and traffic, use kgctl status.",
   flags: {
     output: OUTPUT_FLAG,
     ...MESH_FLAGS,
@@ -34,19 +34,25 @@ export const list = defineAction({
   },
 });
 
+function shorten(items: readonly string[]): string {
+  const more = items.length - MAX_LISTED_IPS;
+  return `${items.slice(0, MAX_LISTED_IPS).join(",")}${more > 0 ? ` +${more} more` : ""}`;
+}
+
 function peerTable(peers: readonly PeerSummary[], { red }: Palette): string[] {
-  const rows = peers.map(({ name, accepted, allowedIPs, endpoint, managedBy }) => {
-    const more = allowedIPs.length - MAX_LISTED_IPS;
+  const rows = peers.map(({ name, accepted, allowedIPs, endpoint, managedBy, access }) => {
+    const reach = access.allow === null ? "anything" : shorten(access.allow) || "nothing";
     const source = managedBy?.cluster ? ` (cluster ${managedBy.cluster})` : "";
     return [
       name,
       accepted ? "yes" : red("no"),
-      `${allowedIPs.slice(0, MAX_LISTED_IPS).join(",") || "-"}${more > 0 ? ` +${more} more` : ""}`,
+      shorten(allowedIPs) || "-",
       endpoint ?? "-",
       managedBy === null ? "-" : `ClusterMesh ${managedBy.clusterMesh}${source}`,
+      access.expires === null ? reach : `${reach} (expiry ${access.expires})`,
     ];
   });
   const notes = peers.flatMap(({ name, problems }) => problems.map((text) => `Peer ${name}: ${text}`));
-  const lines = table([["NAME", "ACCEPTED", "ALLOWED IPS", "ENDPOINT", "MANAGED BY"], ...rows]);
+  const lines = table([["NAME", "ACCEPTED", "ALLOWED IPS", "ENDPOINT", "MANAGED BY", "MAY REACH"], ...rows]);
   return paragraphs([lines, notes]);
 }

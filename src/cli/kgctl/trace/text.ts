@@ -85,6 +85,9 @@ function verdict({ request, reply, symmetric }: Trace): string {
     request.outcome === "external" ? `Leaves the mesh at ${placeText(last.from)}.` : "Delivered.";
   return [
     arrival,
+    ...request.hops.flatMap(({ to, allowedBy }) =>
+      allowedBy ? `${placeText(to)} allows only ${allowedBy.join(", ")}.` : [],
+    ),
     encryption(request.hops),
     symmetric ? "Replies take the same path." : "Replies take another path.",
   ].join(" ");

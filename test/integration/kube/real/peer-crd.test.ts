@@ -70,6 +70,8 @@ describe("kube-apiserver: the Peer CRD", () => {
     "spec.persistentKeepalive": { ...peerSpec(), persistentKeepalive: "10" },
     "spec.endpoint.port": { ...peerSpec(), endpoint: { dnsOrIP: { ip: "1.2.3.4" }, port: "5" } },
     "spec.endpoint.dnsOrIP": { ...peerSpec(), endpoint: { port: 5 } },
+    spec: { ...peerSpec(), allowedIPs: ["10.5.0.1/32"], access: { allowedIPs: [] } },
+    "spec.access.expires": { ...peerSpec(), allowedIPs: [], access: { allowedIPs: [], expires: "8h" } },
     "spec.presharedKey": { ...peerSpec(), presharedKey: 5 },
     "spec.publicKey: Invalid value": { ...peerSpec(), publicKey: "k" },
     "spec.endpoint.port: Invalid value": {

@@ -7,7 +7,7 @@ import { after, before, beforeEach, describe, test } from "node:test";
 import { renderTable } from "../../../../src/linux/firewall/render.ts";
 import { createCniFile, createFirewallDriver, createHost, LinkRoles } from "../../../../src/linux/index.ts";
 import { firewallWith, prefixList } from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
-import { diffHost } from "../../../../src/mesh/index.ts";
+import { diffHost, readAccessList } from "../../../../src/mesh/index.ts";
 import { fakeDevice } from "../host/fake-device.ts";
 import { assertSandbox, run } from "./sandbox.ts";
 
@@ -19,6 +19,24 @@ const FIREWALL = firewallWith(
   { keep_source: ["10.2.0.0/16", "fd00:2::/64"], remote_internal: ["10.1.0.7/32"] },
   "mesh",
 );
+const WITH_LISTS = {
+  ...FIREWALL,
+  sets: {
+    ...FIREWALL.sets,
+    metadata: prefixList(["169.254.0.0/16"]),
+    limited_sources: prefixList(["10.5.0.0/24", "fd00:5::/64"]),
+    mesh_ranges: prefixList(["10.2.0.0/16"]),
+  },
+  access: [
+    { sources: prefixList(["10.5.0.1/32"]), allow: [], expiresAt: undefined },
+    {
+      sources: prefixList(["10.5.0.2/31", "fd00:5::1/128"]),
+      allow: readAccessList(["mesh/icmp", "internet:443/tcp", "10.0.0.0/8:1-9/udp", "[fd00::7]:53/sctp"])
+        .allow,
+      expiresAt: 1_893_456_000,
+    },
+  ],
+};
 const FOREIGN_TABLE = `table inet other {
   set banned { type ipv4_addr; elements = { 192.0.2.1 }; }
   chain forward { type filter hook forward priority 0; policy drop; }
@@ -95,6 +113,20 @@ describe("two versions of nft on one host", () => {
       }
     });
 
+    test(`both read the access lists that ${version} wrote`, async (t) => {
+      const writer = createFirewallDriver({ links, path });
+      t.after(() => writer.close());
+      await writer.apply({ kind: "replace", firewall: WITH_LISTS }, t.signal);
+      for (const [, path] of VERSIONS) {
+        const ruleset = run(`env TZ=UTC ${path}/nft list ruleset`);
+        assert.match(ruleset, /meta time >= "2030-01-01 00:00:00"/);
+        assert.match(ruleset, /set metadata4 {[^}]*169\.254\.0\.0\/16/);
+        const reader = createFirewallDriver({ links, path });
+        t.after(() => reader.close());
+        assert.deepEqual(await reader.read(), WITH_LISTS);
+      }
+    });
+
     test(`the image's nft works alongside a named set that the host wrote with ${version}`, async (t) => {
       run(`${path}/nft ${FOREIGN_TABLE}`);
       assert.deepEqual((await reconcile(NEW)).failures, []);
@@ -141,6 +173,19 @@ describe("two versions of nft on one host", () => {
     const driver = createFirewallDriver({ links, path: NEW });
     t.after(() => driver.close());
     assert.deepEqual(await driver.read(), { ...FIREWALL, lacksLinkKinds: true });
+  });
+
+  test("denies a Peer that expires if the kernel cannot match the time", async (t) => {
+    const script = `[ "$1" = -f ] || exec ${NEW}/nft "$@"\nsed 's/meta time/& unknown/' | ${NEW}/nft -f -`;
+    writeFileSync(join(folder, "nft"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    const writer = createFirewallDriver({ links, path: folder });
+    t.after(() => writer.close());
+    await writer.apply({ kind: "replace", firewall: WITH_LISTS }, t.signal);
+    const rules = run(`${NEW}/nft list chain inet kilomesh from_list1`).match(/goto \w+/g);
+    assert.deepEqual(rules, ["goto access_denied"]);
+    const reader = createFirewallDriver({ links, path: NEW });
+    t.after(() => reader.close());
+    assert.deepEqual(await reader.read(), { ...WITH_LISTS, lacksTime: true });
   });
 
   test("adds the MSS clamp to the table of an older agent once", async () => {
