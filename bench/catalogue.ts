@@ -24,6 +24,7 @@ import { relays } from "./mesh/relays/relays.ts";
 import { repairs } from "./mesh/repairs.ts";
 import { processes } from "./meshmesh/processes.ts";
 import { simulation } from "./meshmesh/simulation.ts";
+import { access } from "./traffic/access/access.ts";
 import { inLocation } from "./traffic/in-location/in-location.ts";
 import { smallPaths } from "./traffic/small-paths.ts";
 import { traffic } from "./traffic/traffic.ts";
@@ -67,6 +68,7 @@ export const RECORDINGS = [
   { group: "relays", file: "bench/mesh/relays/results.json", benchmarks: [relays] },
   { group: "tunnels", file: "bench/traffic/results.json", benchmarks: TUNNELS },
   { group: "in-location", file: "bench/traffic/in-location/results.json", benchmarks: [inLocation] },
+  { group: "access", file: "bench/traffic/access/results.json", benchmarks: [access] },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
   { group: "connectivity", file: "bench/kgctl/results.json", benchmarks: [connectivity] },
   { group: "controller", file: "bench/clustermesh/results.json", benchmarks: [controller] },

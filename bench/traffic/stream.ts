@@ -5,10 +5,13 @@ import { pollUntil } from "../../src/lab/wait.ts";
 /** iperf3 has no time limit of its own. */
 const GRACE_SECONDS = 8;
 
+/** A pod, or a host with its own prober. */
+type Sender = Pick<Pod, "host" | "prober">;
+
 let nextPort = 5201;
 
 /** Mbit/s received. Each stream has its own server, because one that has lost a client turns the next ones away. */
-export async function streamBetween(lab: Lab, from: Pod, to: Pod, seconds: number): Promise<number> {
+export async function streamBetween(lab: Lab, from: Sender, to: Pod, seconds: number): Promise<number> {
   const port = String(nextPort++);
   const server = await lab
     .host(to.host)
@@ -31,6 +34,6 @@ export async function streamBetween(lab: Lab, from: Pod, to: Pod, seconds: numbe
 }
 
 /** A command prefix that enters a pod's network namespace. */
-function inPod(pod: Pod): string[] {
+function inPod(pod: Sender): string[] {
   return ["nsenter", `--net=/proc/${pod.prober.hello.inner}/ns/net`];
 }
