@@ -127,18 +127,20 @@ function icmpErrorRules(): FixedRule[] {
 
 function listChains(lists: readonly AccessList[], direction: Direction, firewall: Firewall): FixedChain[] {
   const { name, peer } = direction;
-  const selectors = perFamily((family, ip) => {
-    const elements = lists.flatMap(({ sources }, at) =>
-      sources.flatMap((source) =>
-        source.family === family ? `${source.text} : goto ${name}_list${at}` : [],
-      ),
-    );
-    return elements.length === 0 ? [] : rule(`${ip} ${peer} vmap { ${elements.join(", ")} }`, "their lists");
-  });
+  const maps = FAMILIES.map((family) => ({
+    name: `${name}_lists${family}`,
+    family,
+    elements: lists.flatMap(({ sources }, at) =>
+      sources.flatMap((source) => (source.family === family ? [[source, `${name}_list${at}`] as const] : [])),
+    ),
+  })).filter(({ elements }) => elements.length > 0);
+  const selectors = maps.map((map) =>
+    rule(`${IP_KEYWORD[map.family]} ${peer} vmap @${map.name}`, "their lists"),
+  );
   const rulesOf = (list: Omit<AccessList, "sources">) => listRules(list, direction, firewall);
   return [
     ...lists.map((list, at) => ({ name: `${name}_list${at}`, rules: rulesOf(list) })),
-    { name: `${name}_peers`, rules: [...selectors, ...rulesOf({ allow: [WHOLE_MESH] })] },
+    { name: `${name}_peers`, rules: [...selectors, ...rulesOf({ allow: [WHOLE_MESH] })], maps },
   ];
 }
 

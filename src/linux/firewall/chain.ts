@@ -6,7 +6,7 @@
  * description makes an upgraded agent replace the table.
  */
 import { createHash } from "node:crypto";
-import type { Family } from "../../ip/index.ts";
+import type { Family, Prefix } from "../../ip/index.ts";
 import { type AnySetName, NFT_TABLE } from "../../mesh/index.ts";
 
 /** One table for both IPv4 and IPv6. */
@@ -34,6 +34,15 @@ export interface FixedChain {
   /** Undefined for a chain that packets enter only by a jump, or not at all. */
   readonly hook?: Hook | undefined;
   readonly rules: readonly FixedRule[];
+  /** The maps that its rules use. */
+  readonly maps?: readonly VerdictMap[];
+}
+
+/** Selects a chain by address. It has a name because nft 1.0.6 crashes on an anonymous map written by 1.1.3. */
+export interface VerdictMap {
+  readonly name: string;
+  readonly family: Family;
+  readonly elements: readonly (readonly [Prefix, chain: string])[];
 }
 
 export interface Hook {

@@ -12,7 +12,14 @@ import {
   parsePrefix,
 } from "../../ip/index.ts";
 import { ALL_SET_NAMES, type AnySetName, type Firewall, groupBy, SET_NAMES } from "../../mesh/index.ts";
-import { droppedSetName, type FixedChain, IP_KEYWORD, kernelSetName, type TableLinks } from "./chain.ts";
+import {
+  droppedSetName,
+  type FixedChain,
+  IP_KEYWORD,
+  kernelSetName,
+  type TableLinks,
+  type VerdictMap,
+} from "./chain.ts";
 import { FirewallError } from "./errors.ts";
 import { fixedChains } from "./rules.ts";
 import { readSettings, SETTINGS_CHAIN } from "./settings.ts";
@@ -41,7 +48,7 @@ export interface ListedTable {
 
 /**
  * Reconstructs the firewall from a listing. Returns undefined if kg would not have written this table: a
- * chain or rule is missing, added, changed or reordered, a policy differs, or the table is dormant.
+ * chain, rule or map element is missing, added, changed or reordered, a policy differs, or the table is dormant.
  * Of an older agent's table, which records no settings, only the sets are read.
  */
 export function readFirewall(entries: readonly ListingEntry[]): ListedTable | undefined {
@@ -58,10 +65,23 @@ export function readFirewall(entries: readonly ListingEntry[]): ListedTable | un
   const firewall = { sets, ...settings };
   const listed = chains.map((chain) => listedChainKey(chain, commentsOf(chain.name)));
   const isPlanned = ({ name }: ListingEntry) => FAMILIES.every((family) => name !== droppedSetName(family));
+  const expected = fixedChains(firewall, links);
+  const maps = new Map(entriesOfKind(entries, "map").map(({ name, elem }) => [name, elem]));
   const isIntact =
     entriesOfKind(entries, "set").filter(isPlanned).length === Object.keys(sets).length * FAMILIES.length &&
-    fixedChains(firewall, links).map(expectedChainKey).sort().join() === listed.sort().join();
+    expected.map(expectedChainKey).sort().join() === listed.sort().join() &&
+    expected.every((chain) => (chain.maps ?? []).every((map) => hasElements(map, maps.get(map.name))));
   return isIntact ? { firewall, links } : undefined;
+}
+
+function hasElements({ family, elements }: VerdictMap, listed: unknown): boolean {
+  if (!Array.isArray(listed)) return false;
+  const found = listed.filter(Array.isArray).map(([key, verdict]) => {
+    const prefixes = readElement(key, family)?.map(({ text }) => text);
+    return `${prefixes} ${field(field(verdict, "goto"), "target")}`;
+  });
+  const expected = elements.map(([{ text }, chain]) => `${text} ${chain}`);
+  return found.sort().join() === expected.sort().join();
 }
 
 /** A comparable form of a chain: its hook, then its rule comments in order. */

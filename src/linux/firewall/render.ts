@@ -10,6 +10,7 @@ import {
   kernelSetName,
   TABLE,
   type TableLinks,
+  type VerdictMap,
 } from "./chain.ts";
 import { fixedChains, VXLAN_LOCK, VXLAN_LOCK_TABLE } from "./rules.ts";
 
@@ -71,8 +72,19 @@ function renderDroppedSet(family: Family): string[] {
   return [`  set ${droppedSetName(family)} {`, ...lines.map((line) => `    ${line}`), "  }"];
 }
 
+function renderMap({ name, family, elements }: VerdictMap): string[] {
+  return [
+    `  map ${name} {`,
+    `    typeof ${IP_KEYWORD[family]} daddr : verdict`,
+    "    flags interval",
+    `    elements = { ${elements.map(([{ text }, chain]) => `${text} : goto ${chain}`).join(", ")} }`,
+    "  }",
+  ];
+}
+
 function renderChains(chains: readonly FixedChain[]): string[] {
   return chains.flatMap((chain) => [
+    ...(chain.maps ?? []).flatMap(renderMap),
     `  chain ${chain.name} {`,
     ...(chain.hook === undefined ? [] : [`    ${hookText(chain.hook)}`]),
     ...chain.rules.map((rule) => `    ${rule.text} comment "${rule.comment}"`),

@@ -152,7 +152,7 @@ describe("kube-apiserver: kgctl peer and trace", () => {
     await peer("laptop", { publicKey: key(8), allowedIPs: ["10.5.0.1/32"] });
     await peer("twin", { publicKey: key(9), allowedIPs: ["10.5.0.1/32"] });
     const table = await kgctl("peer list");
-    assert.match(table, /^west-1 +yes +10.7.0.0\/24 +- +ClusterMesh global \(cluster west\)$/m);
+    assert.match(table, /^west-1 +yes +10.7.0.0\/24 +- +ClusterMesh global \(cluster west\) +anything$/m);
     assert.match(table, /^twin +no /m);
     assert.match(table, /^Peer twin: .*duplicates .* Peer laptop/m);
 

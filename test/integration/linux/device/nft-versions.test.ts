@@ -127,6 +127,19 @@ describe("two versions of nft on one host", () => {
       }
     });
 
+    test(`${version} notices a Peer that was moved to another list or to none`, async (t) => {
+      const driver = createFirewallDriver({ links, path });
+      t.after(() => driver.close());
+      for (const chain of [undefined, "from_list1"]) {
+        await driver.apply({ kind: "replace", firewall: WITH_LISTS }, t.signal);
+        run(`${path}/nft delete element inet kilomesh from_lists4 { 10.5.0.1 }`);
+        if (chain) run(`${path}/nft add element inet kilomesh from_lists4 { 10.5.0.1 : goto ${chain} }`);
+        const reader = createFirewallDriver({ links, path });
+        t.after(() => reader.close());
+        assert.equal(await reader.read(), undefined);
+      }
+    });
+
     test(`the image's nft works alongside a named set that the host wrote with ${version}`, async (t) => {
       run(`${path}/nft ${FOREIGN_TABLE}`);
       assert.deepEqual((await reconcile(NEW)).failures, []);
