@@ -15,6 +15,8 @@ mount --move /run/checkout "$checkout"
 mkdir -p /run/lock /run/wireguard /run/netns /dev/pts /dev/shm /lib/modules
 mount -t devpts devpts /dev/pts
 mount -t tmpfs tmpfs /dev/shm
+# udev would create this link. wg-quick needs it for process substitution.
+ln -s /proc/self/fd /dev/fd
 mount --bind "$image/lib/modules" /lib/modules
 # Without udev, /dev/net/tun appears only when its module is loaded. ipip adds a tunl0 to every network
 # namespace. The rest is preloaded because five hosts that load them on demand can stall for minutes.
