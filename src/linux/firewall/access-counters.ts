@@ -6,7 +6,10 @@ import { TABLE_FAMILY } from "./chain.ts";
 import { entriesOfKind, field, parseListing } from "./listing.ts";
 import { runProgram } from "./nft.ts";
 
-/** Undefined if the table has no such chain. @throws FirewallError, MissingToolError */
+/**
+ * Counts the packets that access lists have given this verdict. Returns undefined if its chain is missing.
+ * @throws FirewallError, MissingToolError
+ */
 export async function countAccessPackets(verdict: keyof typeof VERDICT_CHAINS): Promise<number | undefined> {
   const args = ["-j", "list", "chain", TABLE_FAMILY, NFT_TABLE, VERDICT_CHAINS[verdict]];
   const { status, stdout } = await runProgram(requireTools(["nft"]).nft, args, "");

@@ -223,7 +223,10 @@ export function describeLists(lists: readonly AccessList[]): string[] {
   ]);
 }
 
-/** Reverses `describeLists`, and skips other lines. Damage shows when the rules are compared with the result. */
+/**
+ * Parses the lines that `describeLists` wrote, and skips all others. It need not validate them, because the caller
+ * compares the installed rules with those that the parsed lists produce.
+ */
 export function readLists(lines: readonly string[]): AccessList[] {
   const lists: { sources: Prefix[]; allow: AccessEntry[]; expiresAt: number | undefined }[] = [];
   for (const [word, value] of lines.map((line) => line.split(" "))) {

@@ -34,7 +34,7 @@ export interface PeerSummary {
 }
 
 export interface AccessSummary {
-  /** What any of its addresses may reach. Null means anything but metadata addresses. */
+  /** The destinations that the Peer may reach. Null means that only metadata addresses are blocked. */
   readonly allow: readonly string[] | null;
   /** Where that comes from: the Peer itself, the list for its cluster, or the default. */
   readonly setBy: Access["setBy"];
