@@ -103,7 +103,7 @@ export const PROBLEM_REASONS = {
   "peer-without-key": "A Peer has no usable public key. It is excluded from the mesh.",
   "pod-cidr-invalid": "A node's pod CIDR cannot be parsed. It is ignored.",
   "pod-cidr-unrouted":
-    "Pods of one address family may not reach other nodes, because of an older agent, add-on mode or internal IPs of different families.",
+    "Pods of one address family may not reach other nodes, because of an agent of version 0.1.0 (36eba79), add-on mode or internal IPs of different families.",
   "prefix-nested":
     "A prefix lies inside one of another Node or Peer. Both are routed, and the longer prefix wins.",
   "route-refused":

@@ -33,7 +33,9 @@ export function createSpecRestorer(options: SpecRestorerOptions): WorkQueue {
     const patch = { metadata: { resourceVersion }, spec: { services } };
     const stored = await hub.patch(CLUSTER_MESHES, name, patch, { kind: "merge", namespace, signal });
     if (stored.spec?.services === undefined) throw new Error("the installed ClusterMesh CRD lacks the field");
-    log.info("restored spec.services, which an older ClusterMesh CRD had removed", { mesh: meshIdOf(mesh) });
+    log.info("restored spec.services, which the CRD of version 0.1.0 (36eba79) had removed", {
+      mesh: meshIdOf(mesh),
+    });
     relist();
   };
   return new WorkQueue({

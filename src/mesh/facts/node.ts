@@ -233,7 +233,7 @@ class NodeReader {
     if (ignoresCaseOfNames && address && isPublic(address) && address.text !== internalIP?.address.text)
       return forced;
     const cause = ignoresCaseOfNames
-      ? "older agents reject capitals, and this node's agent has not announced the name in lower case"
+      ? "agents of version 0.1.0 (36eba79) reject capitals, and this node's agent has not announced the name in lower case"
       : "Kilo agents in the mesh reject capitals in DNS names, and all agents must use the same endpoint";
     this.#report(
       "annotation-invalid",

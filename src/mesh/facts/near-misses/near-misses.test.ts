@@ -189,13 +189,16 @@ describe("a DNS name with capitals", () => {
   it("is refused while older agents could elect another leader", () => {
     const { endpoint, problems } = read(meshNode(1, { annotations, endpoint: "10.0.0.1:51820" }));
     assert.equal(endpoint, "10.0.0.1:51820");
-    assert.match(problems.join(), /older agents reject capitals.*did you mean "home.example.org:51820"/);
+    assert.match(
+      problems.join(),
+      /agents of version 0\.1\.0 \(36eba79\) reject capitals.*did you mean "home.example.org:51820"/,
+    );
   });
 
   it("is refused while an older agent listens on another port", () => {
     const { endpoint, problems } = read(meshNode(1, { annotations, endpoint: "203.0.113.1:51821" }));
     assert.equal(endpoint, "203.0.113.1:51821");
-    assert.match(problems.join(), /older agents reject capitals/);
+    assert.match(problems.join(), /agents of version 0\.1\.0 \(36eba79\) reject capitals/);
   });
 
   it("is refused on a node that runs Kilo", () => {
