@@ -2,6 +2,7 @@
 import { cpus, release, totalmem } from "node:os";
 import { GROUPS, RECORDINGS } from "./catalogue.ts";
 import { type Benchmark, goalText, judge, quantity, type Result } from "./harness.ts";
+import { summaryRows } from "./summary.ts";
 
 export const PAGE = "docs/benchmarks.md";
 
@@ -26,12 +27,19 @@ export function pageText(readRun: (file: string) => Run): string {
     );
     return [`\`${group}\``, machine, String(minutes), String(missed.length)];
   });
+  const allResults = Object.fromEntries(runs.flatMap(({ results }) => Object.entries(results)));
+  const figures = Object.values(allResults).flatMap((result) => result.figures);
+  const missedGoals = figures.filter((figure) => !judge(figure).met).length;
   const groups = Object.entries(GROUPS)
     .filter(([name]) => name !== "all")
     .map(([name, members]) => [`\`${name}\``, members.map((member) => member.name).join(", ")]);
   const parts = [
     "# Benchmarks",
     `<!-- Generated from ${RECORDINGS.map(({ file }) => file).join(", ")} by \`make bench WHAT=tables\`. The text is in bench/. -->`,
+    markdownTable(summaryRows(allResults)),
+    `Each was measured on a single machine, without the kernel's WireGuard. Of ${figures.length} goals on this page, ${missedGoals} are **missed**.
+The sections below have the methods, and [Kilo's figures](#kilo-for-comparison).`,
+    "## Recorded runs",
     SOURCES,
     markdownTable([["Run", "Machine", "Minutes", "Missed goals"], ...summaries]),
     LIMITS,

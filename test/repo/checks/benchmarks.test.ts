@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { RECORDINGS } from "../../../bench/catalogue.ts";
 import { type Figure, figureLine, judge, median, seconds } from "../../../bench/harness.ts";
 import { PAGE, pageText } from "../../../bench/page.ts";
+import { summaryRows } from "../../../bench/summary.ts";
 import { read } from "./sources.ts";
 
 describe("the benchmark harness", () => {
@@ -37,6 +38,10 @@ describe("the benchmark harness", () => {
     assert.equal(figureLine(seconds("start", [9, 1.5, 1], 2)), "ok    start: 1.50 s (goal at most 2 s)");
     assert.equal(figureLine(seconds("start", [9, 8, 1], 2)), "MISS  start: 8 s (goal at most 2 s)");
   });
+});
+
+it("the summary fails if one of its figures was not recorded", () => {
+  assert.throws(() => summaryRows({ failover: { figures: [] } }), /cannot summarize failover: it has no "/);
 });
 
 it(`${PAGE} is generated from complete runs (make bench WHAT=tables)`, () => {
