@@ -198,7 +198,7 @@ nodeGuard:
   kubelets: true
 
 webhook:
-  # Install the validating webhook, which rejects invalid Peers and ClusterMeshes. See docs/operate/webhook.md.
+  # Install the validating webhook, which rejects invalid Peers and ClusterMeshes. See docs/reference/webhook.md.
   enabled: false
   # What happens while the webhook is unreachable. `Ignore` accepts objects unchecked. `Fail`, which Kilo
   # uses, rejects them.

@@ -18,7 +18,7 @@ export const webhook = defineCommand({
   summary: "Run the admission webhook that validates Peers and ClusterMeshes",
   usage: "[FLAGS]",
   description:
-    "Without --cert-file, the webhook issues and renews its own certificate. It stores the certificate in a Secret in $POD_NAMESPACE, which replicas share, and writes the CA into the ValidatingWebhookConfiguration. See docs/operate/webhook.md for installation.",
+    "Without --cert-file, the webhook issues and renews its own certificate. It stores the certificate in a Secret in $POD_NAMESPACE, which replicas share, and writes the CA into the ValidatingWebhookConfiguration. See docs/reference/webhook.md for installation.",
   // The first five flags and their defaults are Kilo's.
   flags: {
     certFile: stringFlag({

@@ -83,7 +83,7 @@ export const CLUSTERMESH_ANNOTATIONS = [
     writer: "controller",
     example: '{"generation":3}',
     meaning:
-      "A copy of `spec.services`, from which the controller restores that field if an older CRD drops it.",
+      "A copy of `spec.services`, from which the controller restores that field if the CRD of 0.1.0 (36eba79) drops it.",
   },
   {
     annotation: EXPORTED_KEYS.labels,

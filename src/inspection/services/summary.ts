@@ -20,7 +20,7 @@ export interface ServiceObjects {
   readonly slices: readonly EndpointSliceObject[] | undefined;
 }
 
-/** As `-o json` prints it. docs/operate/kgctl.md describes the fields. */
+/** As `-o json` prints it. docs/reference/services.md describes the fields. */
 export interface ServiceSummary {
   readonly namespace: string;
   readonly name: string;

@@ -54,7 +54,7 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     annotation: ANNOTATIONS.relay,
     example: "never",
     meaning:
-      "With `prefer`, this node is the first choice as a [relay](../network/relays.md) while it is a leader or standby. With `never`, it relays for nobody.",
+      "With `prefer`, this node is the first choice as a [relay](../network/nat.md#relays) while it is a leader or standby. With `never`, it relays for nobody.",
   },
   {
     annotation: ANNOTATIONS.releaseBlocked,
@@ -110,6 +110,6 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     annotation: AGENT_ANNOTATION,
     example: "0.1.0 1700000000",
     meaning:
-      "The version and last check-in of a Kilomesh agent. Features that Kilo lacks are enabled when every node has it. The suffix `+level3` announces the features that older Kilomesh agents lack, `+nat` that the agent has detected NAT, and `+no-vxlan` that it must not be sent VXLAN. `+vxlan-trial` means that its VXLAN link is being tested after an upgrade, and `+vxlan-probes` that it answers such tests. With `--vxlan`, `+vxlan-all-trial` becomes `+vxlan-all-active` once the neighbours have answered. `+relay` announces support for relays, and a number after it how many other leaders the node reaches through one. `+pause` offers to pause the check-ins. `+gateway` records the node's claim to lead its location, and `+vouch` lists the neighbours that have stopped checking in but answer probes. The suffix `+no-tunnel` on the version means that WireGuard does not work on the node, so another node leads its location.",
+      "The version and last check-in of a Kilomesh agent. Features that Kilo lacks are enabled when every node has it. The suffix `+level3` announces the features that agents of 0.1.0 (36eba79) lack, `+nat` that the agent has detected NAT, and `+no-vxlan` that it must not be sent VXLAN. `+vxlan-trial` means that its VXLAN link is being tested after an upgrade, and `+vxlan-probes` that it answers such tests. With `--vxlan`, `+vxlan-all-trial` becomes `+vxlan-all-active` once the neighbours have answered. `+relay` announces support for relays, and a number after it how many other leaders the node reaches through one. `+pause` offers to pause the check-ins. `+gateway` records the node's claim to lead its location, and `+vouch` lists the neighbours that have stopped checking in but answer probes. The suffix `+no-tunnel` on the version means that WireGuard does not work on the node, so another node leads its location.",
   },
 ];

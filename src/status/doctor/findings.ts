@@ -100,7 +100,7 @@ export interface Finding<Code extends string = FindingCode> {
   readonly objects: readonly FindingObject[];
   readonly cause: string;
   readonly fix: string;
-  /** Measured values, for scripts. docs/operate/doctor.md lists them by code. */
+  /** Measured values, for scripts. docs/reference/doctor.md lists them by code. */
   readonly details?: Readonly<Record<string, string | number | readonly string[]>> | undefined;
 }
 

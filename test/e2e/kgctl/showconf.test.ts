@@ -1,4 +1,4 @@
-/** Follows docs/network/showconf.md on two lab clusters, one of them behind NAT, and a laptop. */
+/** Follows docs/reference/showconf.md on two lab clusters, one of them behind NAT, and a laptop. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -63,10 +63,10 @@ const SCENARIO: Scenario = {
 };
 
 const [printPeer = "", configurePeer = "", joinClusters = ""] = [
-  ...readFileSync("docs/network/showconf.md", "utf8").matchAll(/^```sh\n(.*?)^```/gms),
+  ...readFileSync("docs/reference/showconf.md", "utf8").matchAll(/^```sh\n(.*?)^```/gms),
 ].map(([, script]) => script);
 
-describe("docs/network/showconf.md", () => {
+describe("docs/reference/showconf.md", () => {
   let lab: Lab;
   let one: ClusterEnds;
   let two: ClusterEnds;

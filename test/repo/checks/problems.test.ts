@@ -1,8 +1,16 @@
-/** Compares docs/reference/problems.md with the code. */
+/** Compares docs/reference/problems.md with the code, and regenerates its table on request. */
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { EVENTS_LEASE, EVENTS_LEASE_NAMESPACE, PROBLEM_REASONS } from "../../../src/mesh/index.ts";
+import {
+  EVENTS_LEASE,
+  EVENTS_LEASE_NAMESPACE,
+  PROBLEM_REASONS,
+  type ProblemReason,
+} from "../../../src/mesh/index.ts";
+import { PROBLEM_FIXES } from "../../../src/status/doctor/problem-fixes.ts";
 import { eventReason } from "../../../src/status/index.ts";
+import { code, table } from "./reference/markdown.ts";
 import { read } from "./sources.ts";
 
 const DOCUMENT = "docs/reference/problems.md";
@@ -34,35 +42,22 @@ const WITHOUT_EVENT = [
 ];
 
 describe("the list of problems", () => {
-  it("has every reason with its Event and meaning, in order", () => {
-    const expected = Object.entries(PROBLEM_REASONS).map(([reason, meaning]) => {
-      const hasEvent = !WITHOUT_EVENT.includes(reason);
-      return [
-        `\`${reason}\``,
-        hasEvent ? `\`${eventReason(reason as keyof typeof PROBLEM_REASONS)}\`` : "—",
-        meaning,
-      ];
-    });
-    assert.deepEqual(
-      rows().map((cells) => cells.slice(0, 3)),
-      expected.sort(([a = ""], [b = ""]) => (a < b ? -1 : 1)),
-    );
+  it("ends with the table of all reasons, which UPDATE_GOLDEN=1 regenerates", () => {
+    const rows = (Object.keys(PROBLEM_REASONS) as ProblemReason[])
+      .sort()
+      .map((reason) => [
+        code(reason),
+        WITHOUT_EVENT.includes(reason) ? "—" : code(eventReason(reason)),
+        PROBLEM_REASONS[reason],
+        PROBLEM_FIXES[reason].fix,
+      ]);
+    const [introduction] = read(DOCUMENT).split("| Code | Event reason |");
+    const text = `${introduction}${table(["Code", "Event reason", "Meaning", "What to do"], rows)}\n`;
+    if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(DOCUMENT, text);
+    assert.equal(readFileSync(DOCUMENT, "utf8"), text);
   });
 
   it("shows a Role in the namespace of the Lease", () => {
     assert.ok(read(DOCUMENT).includes(`{name: ${EVENTS_LEASE}, namespace: ${EVENTS_LEASE_NAMESPACE}}`));
   });
 });
-
-function rows(): string[][] {
-  const [, table = ""] = read(DOCUMENT).split("|---|---|---|---|\n");
-  return table
-    .split("\n")
-    .filter((line) => line.startsWith("|"))
-    .map((line) =>
-      line
-        .slice(1, -1)
-        .split("|")
-        .map((cell) => cell.trim()),
-    );
-}

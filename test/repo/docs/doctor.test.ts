@@ -1,4 +1,4 @@
-/** Compares docs/operate/doctor.md with the code. */
+/** Compares docs/reference/doctor.md with the code. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { PROBLEM_REASONS } from "../../../src/mesh/index.ts";
@@ -7,7 +7,7 @@ import { CHECKS, diagnose, FINDING_CODES } from "../../../src/status/doctor/inde
 import { read } from "../checks/sources.ts";
 import { tableAfter } from "../checks/tables.ts";
 
-const DOCUMENT = "docs/operate/doctor.md";
+const DOCUMENT = "docs/reference/doctor.md";
 
 describe("the manual of kgctl doctor", () => {
   it("has a cause and a fix for every code, and leaves the planner's to their own page", () => {

@@ -220,9 +220,9 @@ describe("kgctl service", () => {
       );
   });
 
-  it("needs only the Role in docs/operate/kgctl.md", async (test) => {
+  it("needs only the Role in docs/reference/services.md", async (test) => {
     const { kgctl, hooks, putService, putExport, putImport } = await startCluster(test);
-    const page = await readFile("docs/operate/kgctl.md", "utf8");
+    const page = await readFile("docs/reference/services.md", "utf8");
     const { rules } = load(/```yaml\n(rules:.*?)```/s.exec(page)?.[1] ?? "") as { rules: AccessRule[] };
     hooks.authorize = ({ namespace, resource = "", verb }) =>
       namespace === "shop" &&

@@ -165,7 +165,7 @@ describe("kube-apiserver: kgctl peer and trace", () => {
     );
   });
 
-  it("traces between pods by name, as docs/operate/trace.md shows", async () => {
+  it("traces between pods by name, as docs/operate/kgctl.md shows", async () => {
     const pod = (name: string, spec: object) => ({
       apiVersion: "v1",
       kind: "Pod",
@@ -185,7 +185,7 @@ describe("kube-apiserver: kgctl peer and trace", () => {
     const [text, withoutAgents] = (await kgctl("trace pod/default/web default/db")).split(/\n(?=Could not)/);
     assert.equal(withoutAgents, "Could not ask a1, a2 and b1 whether these hops work.\n");
     assert.ok(
-      read("docs/operate/trace.md").includes(`$ kgctl trace default/web default/db\n${text}\`\`\``),
+      read("docs/operate/kgctl.md").includes(`$ kgctl trace default/web default/db\n${text}\`\`\``),
       text,
     );
     assert.match(

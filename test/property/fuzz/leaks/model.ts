@@ -1,6 +1,6 @@
 /**
  * Which packets of a scenario must not leave unencrypted, and which must arrive. The model reads only the scenario,
- * never a plan. Each exception is one that docs/operate/threat-model.md or docs/network/conflicts.md describes. Pure.
+ * never a plan. Each exception is one that docs/reference/threat-model.md or docs/reference/conflicts.md describes. Pure.
  */
 import {
   type Address,

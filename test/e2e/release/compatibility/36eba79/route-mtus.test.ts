@@ -19,7 +19,7 @@ places:
 
 test("the documented command clears route MTUs after a rollback", async (t) => {
   const command =
-    /^for family in .*$/m.exec(readFileSync("docs/network/mtu.md", "utf8"))?.[0] ?? assert.fail();
+    /^for family in .*$/m.exec(readFileSync("docs/start/upgrade.md", "utf8"))?.[0] ?? assert.fail();
   const network = await Network.start(SCENARIO);
   t.after(() => network.stop());
   await network.assertReachable();
