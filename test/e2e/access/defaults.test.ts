@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { applyFault, scaledTimeout, waitUntilSettled } from "../../../src/lab/index.ts";
+import { read } from "../../repo/checks/sources.ts";
 import { Laptop } from "../kgctl/laptop.ts";
 import { kgctlOutput } from "../kgctl/support.ts";
 import { eventually } from "../mesh/networks/support.ts";
@@ -25,6 +26,19 @@ describe("a cluster with --peer-access=mesh", () => {
   test("--all-traffic adds the internet, but not the gateway's LAN", async (t) => {
     t.after((await mesh.addPeer("travel", ["--all-traffic", "--via=a1"], false)).down);
     await mesh.assertReaches(allBut("lan", "linkLocal"));
+  });
+
+  test("the contractor of docs/recipes reaches only the database", async (t) => {
+    const command = /^kgctl peer add (\S+) (.*) --file \S+$/m.exec(read("docs/recipes/contractor.md"));
+    const [, name = "", flags = ""] = command ?? assert.fail("the recipe adds no Peer");
+    const { down } = await mesh.addPeer(name, flags.split(" "), false);
+    t.after(() => down().then(() => kgctlOutput(mesh.lab, "peer", "remove", name)));
+    const inTunnel = allBut("lan", "linkLocal", "internet");
+    await eventually(async () => assert.deepEqual(await mesh.reached(inTunnel), ["service4"]));
+    assert.match(
+      await kgctlOutput(mesh.lab, "peer", "list"),
+      /^contractor .* 10\.96\.4\.7:5432\/tcp \(expiry /m,
+    );
   });
 
   test("access ends on time while the agent and the API server are down", async (t) => {

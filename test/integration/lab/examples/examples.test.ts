@@ -19,12 +19,15 @@ const EXAMPLES = [
   "api-away",
   "careless-neighbours",
   "demo",
+  "fixed-egress",
   "from-kilo",
   "gateway-fails",
   "home-router",
+  "k3s-home-and-vps",
   "leader-dies",
   "small-mtu",
   "symmetric-nat",
+  "two-clouds",
 ];
 
 describe("the example", () => {
@@ -101,6 +104,14 @@ describe("the example", () => {
     const cabin = home?.wireguard[0]?.peers.find(({ name }) => name === "cabin-1");
     assert.match(cabin?.endpoint ?? "", /^10\.4\./);
   });
+
+  // test/repo/docs/recipes.test.ts runs the recipes' commands on these scenarios.
+  for (const recipe of ["fixed-egress", "k3s-home-and-vps", "two-clouds"]) {
+    test(`${recipe}: the finished recipe meets its expectations`, async () => {
+      const { looks } = await report(recipe);
+      assert.ok(looks.every(({ ok, paths }) => ok > 0 && ok === paths.length));
+    });
+  }
 
   test("small-mtu: full-size packets still get through", async () => {
     const { looks, faults } = await report("small-mtu");
