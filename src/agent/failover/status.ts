@@ -45,7 +45,7 @@ export function failoverStatus(input: StatusInput, options: StatusOptions): Fail
 function whyOff({ hasFailover }: Topology, own: Segment, options: StatusOptions): FailoverOff | undefined {
   if (!options.failover) return { reason: "disabled", message: "this agent runs with --failover=false" };
   if (!hasFailover) {
-    const message = "another agent is Kilo's, is too old for failover, or runs with --failover=false";
+    const message = "another agent is Kilo's, is of version 0.1.0 (36eba79), or runs with --failover=false";
     return { reason: "unsupported", message };
   }
   if (own.gateways.length > 0) return undefined;

@@ -33,7 +33,10 @@ export async function listBlocked(agents: Agents, nodes: readonly string[]) {
     const reply = await agents.status(node);
     const blocked = reply.ok ? reply.value.mesh?.blocked : undefined;
     if (blocked === undefined)
-      unknown.push({ node, message: reply.ok ? "the agent is starting, or is too old" : reply.message });
+      unknown.push({
+        node,
+        message: reply.ok ? "the agent is starting, or is of version 0.1.0 (36eba79)" : reply.message,
+      });
     for (const range of blocked?.locationIPs ?? []) add(node, range, "location-down");
     for (const { range, since } of blocked?.ranges ?? [])
       add(node, range, "deleted-node", timeText(since * 1000));

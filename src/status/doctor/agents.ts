@@ -108,7 +108,8 @@ export function uncheckedAgents(
   return [...agents].flatMap(([node, { status, readiness }]): Unchecked[] => {
     if (liveStatus(status) !== undefined) return [];
     const checks = ["clocks", "paths", "forwarding", "credentials"] as const;
-    if (status.ok) return [{ checks, nodes: [node], reason: "the agent is too old to report them" }];
+    if (status.ok)
+      return [{ checks, nodes: [node], reason: "an agent of version 0.1.0 (36eba79) does not report them" }];
     // There is nothing more to check on a node that has no agent and is outside the mesh.
     if (status.reason === "no-pod" && podsUnavailable === undefined && !alive.has(node)) return [];
     const isDown = status.reason === "unreachable" || status.reason === "timeout";

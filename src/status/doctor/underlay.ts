@@ -188,7 +188,7 @@ export function mtuFindings(paths: Paths, isUnexplained: IsUnexplained): Finding
   const where = listOf(suspects.map(({ node, others }) => `between ${node} and ${listOf(others)}`));
   const wait = hops.some(({ path }) => path !== "tunnel")
     ? ""
-    : "Agents lower a tunnel's MTU within a minute, unless they are older or run with `--probe-paths=false`. Run doctor again before you change anything. ";
+    : "Agents lower a tunnel's MTU within a minute, unless they are of version 0.1.0 or run with `--probe-paths=false`. Run doctor again before you change anything. ";
   return [
     {
       code: "path-mtu",
