@@ -179,10 +179,11 @@ describe("the experiments that the demo suggests", () => {
 
   test("a deleted link is re-created without an extra wireguard-go", async () => {
     const node = lab.host("south-1");
+    // The kernel lists addresses in the order of their creation. That has no effect, because each route names its source.
     const snapshot = [
       "sh",
       "-c",
-      "wg show kilo0 allowed-ips | sort; ip route show dev kilo0; ip -br -4 addr show kilo0",
+      "wg show kilo0 allowed-ips | sort; ip route show dev kilo0; ip -br -4 addr show kilo0 | xargs -n 1 | sort",
     ];
     const before = await node.run(snapshot);
     const daemons = node.processes("wireguard-go").length;
