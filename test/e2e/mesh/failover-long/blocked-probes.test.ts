@@ -39,7 +39,8 @@ test("blocked failover", { concurrency: true }, async (t) => {
 
           await mesh.fault({ fault: "power-off", host: "a1" });
           await mesh.waitForLeader(["a2"], 120_000);
-          await mesh.network.assertReachable("pod-a2 -> pod-b1");
+          // That is b1's view. If a2's own check-in was 2 s late, it assumes an outage and gives a1 another 60 s.
+          await mesh.network.assertReachable("pod-a2 -> pod-b1", 90_000);
         },
       ),
     ),
