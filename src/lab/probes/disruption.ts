@@ -8,6 +8,8 @@ export interface Disruption {
   readonly lost: number;
   /** Milliseconds of the longest outage in either stream, or 0 without loss. */
   readonly outage: number;
+  /** The direction and time of each outage, so that a rare loss can be traced to a step of the action. */
+  readonly losses: readonly string[];
   /** Whether both streams were receiving replies at the end. */
   readonly recovered: boolean;
   /** `ok` if both connections delivered all their data, or else the reason why one did not. */
@@ -31,12 +33,14 @@ export async function measureDisruption(
     Promise.all(directions.map(([from, to]) => from.prober.connection(kind, to.address, CONNECTION_TIMEOUT)));
   const opened = await connections("open");
   const streams = await Promise.all(directions.map(([from, to]) => lab.stream(from, to.address)));
+  const start = Date.now();
   try {
     await action();
   } catch (error) {
     await Promise.all(streams.map((stream) => stream.discard()));
     throw error;
   }
+  const actionMs = Date.now() - start;
   const [closed, ...results] = await Promise.all([
     connections("close"),
     ...streams.map((stream) => stream.stop()),
@@ -45,6 +49,12 @@ export async function measureDisruption(
   return {
     lost: outages.reduce((sum, { lost }) => sum + lost, 0),
     outage: Math.max(0, ...outages.map(({ duration }) => duration)),
+    losses: directions.flatMap(([from, to], index) =>
+      (results[index]?.outages ?? []).map(({ lost, until }) => {
+        const end = until === undefined ? "the end" : `${Math.round(until - start)} of ${actionMs} ms`;
+        return `${from.name} -> ${to.name}: ${lost} lost until ${end}`;
+      }),
+    ),
     recovered: outages.every(({ until }) => until !== undefined),
     connection: [...opened, ...closed].find(({ ok }) => !ok)?.reason ?? "ok",
   };

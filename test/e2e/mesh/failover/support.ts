@@ -195,10 +195,10 @@ export function assertRecovered({ outage, recovered, connection }: Disruption): 
   assert.ok(outage < Math.min(scaledTimeout(10_000), 25_000), `the outage lasted ${outage} ms`);
 }
 
-export function assertNoLoss({ lost, outage, recovered, connection }: Disruption): void {
+export function assertNoLoss({ lost, outage, losses, recovered, connection }: Disruption): void {
   assert.deepEqual(
-    { lost, outage, recovered, connection },
-    { lost: 0, outage: 0, recovered: true, connection: "ok" },
+    { lost, outage, losses, recovered, connection },
+    { lost: 0, outage: 0, losses: [], recovered: true, connection: "ok" },
   );
 }
 

@@ -50,7 +50,7 @@ describe("two locations behind symmetric NAT", () => {
       }
       await untilRelay(network, ["h1", "o1"], "c1");
     });
-    assert.deepEqual(disruption, { lost: 0, outage: 0, recovered: true, connection: "ok" });
+    assert.deepEqual(disruption, { lost: 0, outage: 0, losses: [], recovered: true, connection: "ok" });
   });
 
   test("return to a direct path when one appears", async () => {
