@@ -2,12 +2,13 @@
  * Forwards packets hop by hop through the kernels of a cluster's hosts. Unlike `src/mesh/trace`, which has only the
  * objects, it knows the real sites and links, so it notices when a plan relies on a wrong annotation.
  */
-import { type Address, containsAddress } from "../../../src/ip/index.ts";
+import { type Address, containsAddress, hostPrefix } from "../../../src/ip/index.ts";
 import { type HostState, MAIN_TABLE } from "../../../src/mesh/index.ts";
 import type { PublicKey } from "../../../src/wireguard/index.ts";
 import {
   type Cluster,
   ciliumIP,
+  hasUplink,
   type Objects,
   planAt,
   routerOf,
@@ -70,9 +71,10 @@ export class DataPlane {
     interferenceOn: (host: SimulatedHost) => Interference | undefined = () => undefined,
   ) {
     this.#cluster = cluster;
-    this.#kernels = cluster.hosts.map(
-      (host) => new Kernel(host, stateOf(host), cluster.options, this.#cniRoutes(host), interferenceOn(host)),
-    );
+    this.#kernels = cluster.hosts.map((host) => {
+      const toHosts = [...this.#siteRoutes(host), ...this.#cniRoutes(host)];
+      return new Kernel(host, stateOf(host), cluster.options, toHosts, interferenceOn(host));
+    });
   }
 
   /** @param source undefined lets the host choose one */
@@ -168,6 +170,17 @@ export class DataPlane {
         reason: `the outer packet to ${gateway.text} is routed into a tunnel or dropped`,
       };
     return { kernel, link };
+  }
+
+  /** A host whose default route leads to the internet still reaches the site's other LANs, through their router. */
+  #siteRoutes(from: SimulatedHost): KernelRoute[] {
+    if (from.internalIP === undefined || !hasUplink(from)) return [];
+    const viaRouter = { table: MAIN_TABLE, metric: 0, link: LINKS.private, gateway: routerOf(from) };
+    return this.#cluster.hosts.flatMap((host) =>
+      host.internalIP && host.site === from.site && !shareLan(from, host)
+        ? { ...viaRouter, destination: hostPrefix(host.internalIP.address) }
+        : [],
+    );
   }
 
   /** With `--local=false`, another CNI carries pod traffic within a site. flannel and Cilium also route other sites. */

@@ -220,7 +220,16 @@ function lostByNodes(before: Plan, after: Plan): string[] {
     .flatMap(({ members }) => members)
     .flatMap((node) => (added !== undefined && isOlder(added, node) ? node.hosts : []))
     .filter((host) => added?.allowedIPs.some((prefix) => containsPrefix(prefix, host)));
-  const mayGo = new Set([...locationIPs, ...provisional, ...newer].map(({ text }) => text));
+  // Only an older node keeps its whole pod CIDR. The longest match shows as a loss where that is listed in parts.
+  const parts = before.topology.segments
+    .flatMap(({ members }) => members)
+    .flatMap((node) => (added === undefined || isOlder(node, added) ? [] : node.podCIDRs))
+    .flatMap((pods) =>
+      (added?.allowedIPs ?? []).filter(
+        (prefix) => prefix.length > pods.length && containsPrefix(pods, prefix),
+      ),
+    );
+  const mayGo = new Set([...locationIPs, ...provisional, ...newer, ...parts].map(({ text }) => text));
   const remaining = new Set(ofNodes(after));
   return ofNodes(before).filter((entry) => !remaining.has(entry) && !mayGo.has(entry.split(" ")[1] ?? ""));
 }

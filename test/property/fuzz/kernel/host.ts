@@ -72,12 +72,12 @@ export class Kernel {
   readonly #routes: readonly KernelRoute[];
   readonly #ruleset: Ruleset | undefined;
 
-  /** @param cniRoutes the routes of another CNI to other hosts' pods */
+  /** @param toHosts the routes of the site and of another CNI to other hosts and their pods */
   constructor(
     host: SimulatedHost,
     state: HostState,
     options: MeshOptions,
-    cniRoutes: readonly KernelRoute[],
+    toHosts: readonly KernelRoute[],
     interference?: Interference,
   ) {
     this.host = host;
@@ -86,7 +86,7 @@ export class Kernel {
     this.#interference = interference;
     const meshNetworks = (state.mesh?.up ? state.mesh.addresses : []).map(networkOf);
     const { routes, rules } = ownRouting(host);
-    const foreign = [...routes, ...meshNetworks.map((network) => onLink(LINKS.mesh, network)), ...cniRoutes];
+    const foreign = [...routes, ...meshNetworks.map((network) => onLink(LINKS.mesh, network)), ...toHosts];
     this.#rules = [
       ...(interference === "foreign rule" ? [{ priority: 1, table: FOREIGN_TABLE }] : []),
       ...rules,
