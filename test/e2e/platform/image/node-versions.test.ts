@@ -10,12 +10,14 @@ for (const version of ["20.19.0", "22.24.0", "24.24.0", "26.15.1"]) {
   describe(`Node.js ${version}`, () => {
     const folder = mkdtempSync(join(tmpdir(), "kilomesh-node-"));
     const name = `node-linux-${process.arch}`;
-    const env = { ...process.env, PATH: `${folder}/node_modules/${name}/bin:${process.env.PATH}` };
+    const env = { ...process.env, PATH: `${folder}/package/bin:${process.env.PATH}` };
     const run = (program: string, ...args: readonly string[]) =>
       execFileSync(program, args, { env, encoding: "utf8" });
 
     before(() => {
-      execFileSync("npm", ["install", "--silent", "--no-save", "--prefix", folder, `${name}@${version}`]);
+      // `npm install` can hang while it unpacks this large file.
+      execFileSync("npm", ["pack", "--silent", `${name}@${version}`], { cwd: folder });
+      execFileSync("tar", ["-xzf", `${name}-${version}.tgz`], { cwd: folder });
       assert.equal(run("node", "--version"), `v${version}\n`);
     });
     after(() => rmSync(folder, { recursive: true }));
@@ -35,7 +37,7 @@ for (const version of ["20.19.0", "22.24.0", "24.24.0", "26.15.1"]) {
         "env",
         `NODE_OPTIONS=--require=${probe}`,
         `PATH=${process.env.PATH}`,
-        `${folder}/node_modules/${name}/bin/node`,
+        `${folder}/package/bin/node`,
         "dist/kg-launcher.cjs",
         "tunnel",
         "--log-level=info",
