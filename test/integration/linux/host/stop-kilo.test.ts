@@ -8,6 +8,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { describe, it } from "node:test";
 import { promisify } from "node:util";
+import { scaledTimeout } from "../../../../src/lab/index.ts";
 
 const PRELUDE = `
 mkfifo idle; mkdir other
@@ -25,7 +26,8 @@ async function run(script: string): Promise<string[]> {
   const cwd = await mkdtemp(`${tmpdir()}/kilomesh-stop-kilo-`);
   const env = { ...process.env, KG: `${process.cwd()}/bin/kg` };
   const args = [...namespaces, "sh", "-c", PRELUDE + script];
-  const running = promisify(execFile)("unshare", args, { cwd, env, timeout: 60_000, killSignal: 9 });
+  const timeout = scaledTimeout(60_000);
+  const running = promisify(execFile)("unshare", args, { cwd, env, timeout, killSignal: 9 });
   const { stdout } = await running.finally(() => rm(cwd, { recursive: true }));
   return stdout.trim().split("\n");
 }
@@ -55,7 +57,7 @@ describe("kg stop-kilo", { concurrency: true }, () => {
     });
 
   for (const [what, agent] of [
-    ["runs a program", "echo >started; sleep 99; true"],
+    ["runs a program", "echo >started; sleep infinity; true"],
     ["has the xtables lock open", "exec 3>xtables.lock; $AGENT"],
   ])
     it(`does not freeze a Kilo that ${what}`, async () => {
