@@ -170,7 +170,9 @@ function buildAddon(name, compiler) {
   const flags = "-O2 -Wall -Wextra -Werror -shared -fPIC -nodefaultlibs -nostartfiles -DNAPI_VERSION=8".split(
     " ",
   );
-  const run = spawnSync(compiler, [...flags, `-I${include}`, "-o", output, source], { stdio: "inherit" });
+  // A Node.js that links libuv dynamically, such as conda-forge's, has uv.h one directory higher.
+  const search = [`-I${include}`, "-idirafter", dirname(include)];
+  const run = spawnSync(compiler, [...flags, ...search, "-o", output, source], { stdio: "inherit" });
   if (run.error !== undefined)
     return `cannot run ${compiler}: ${run.error.message} (install gcc, or run scripts/install.sh)`;
   if (run.status !== 0) return `${compiler} exited with code ${run.status}`;
