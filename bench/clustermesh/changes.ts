@@ -1,6 +1,6 @@
 /** Adds, changes and removes nodes and clusters, and measures the effect on the other clusters. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, CLUSTER_RANGES, waitUntilClosed } from "../../src/lab/index.ts";
+import { applyFault, CLUSTER_RANGES, type LabHost, waitUntilClosed } from "../../src/lab/index.ts";
 import { deleteNode, registerNode, tracesOn } from "../../test/integration/clustermesh/lab-operations.ts";
 import { MEMBERS } from "../../test/integration/clustermesh/start-joined.ts";
 import { type Device, deviceOf } from "../mesh/demo-mesh.ts";
@@ -18,9 +18,7 @@ export async function addNode(mesh: JoinedMesh, cluster: ClusterName, name: stri
   const node = mesh.lab.host(name);
   const paths = mesh.pathsAcross(cluster, ({ from, to }) => [from.name, to.name].includes(name));
   const object = await deleteNode(mesh.lab.cluster(cluster), node);
-  // A new machine has a new key and no sessions.
-  await node.run(["ip", "link", "del", "kilo0"]);
-  await node.run(["rm", "-r", "/var/lib/kilo/key"]);
+  await replaceMachine(node);
   // Agents keep a deleted Peer for a grace period.
   const left = await waitUntilClosed(paths, { deadline: TIMEOUT_MS });
   if (left.length > 0) throw new Error(`${name} is still reachable after it left its cluster`);
@@ -33,6 +31,12 @@ export async function addNode(mesh: JoinedMesh, cluster: ClusterName, name: stri
   const results = await Promise.all(streams.map((stream) => stream.stop()));
   const answers = results.map(({ outages }) => outages[0]?.until ?? Number.NaN);
   return (Math.max(...answers) - startedAt) / 1000;
+}
+
+/** A new machine has a new key and no sessions. The old interface would keep the paths working with the old key. */
+async function replaceMachine(node: LabHost): Promise<void> {
+  await node.run(["ip", "link", "del", "kilo0"]);
+  await node.run(["rm", "-r", "/var/lib/kilo/key"]);
 }
 
 export interface EndpointChange {
@@ -131,7 +135,7 @@ export async function rebuildCluster(mesh: JoinedMesh): Promise<number> {
   }
   if (oldKeys.size === 0) throw new Error("there are no Peers of the cluster");
   const objects = await Promise.all(cluster.nodes.map((node) => deleteNode(cluster, node)));
-  await Promise.all(cluster.nodes.map((node) => node.run(["rm", "-r", "/var/lib/kilo/key"])));
+  await Promise.all(cluster.nodes.map(replaceMachine));
   await Promise.all(
     cluster.nodes.map((node, i) =>
       objects[i] === undefined ? undefined : registerNode(cluster, node, objects[i]),

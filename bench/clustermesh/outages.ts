@@ -1,5 +1,6 @@
 /** Measures loss while an API server is unreachable, or a credential is replaced. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { HUB_USER } from "../../src/lab/control-plane/rbac.ts";
 import { applyFault } from "../../src/lab/index.ts";
 import { HUB } from "../../test/integration/clustermesh/start-joined.ts";
 import type { JoinedMesh } from "./joined-mesh.ts";
@@ -15,7 +16,7 @@ const NAMESPACE = "clustermesh";
 const SECRETS = `/api/v1/namespaces/${NAMESPACE}/secrets`;
 
 /** The controller's user before the credential is replaced. */
-const OLD_USER = "clustermesh";
+const OLD_USER = HUB_USER.name;
 
 /** The backoff of agents and controller grows to 30 s. */
 const RECONNECT_MS = 35_000;
