@@ -11,7 +11,7 @@ import { serviceLatency } from "./clustermesh/services/latency.ts";
 import { serviceScale } from "./clustermesh/services/scale.ts";
 import { dashboard } from "./dashboard/dashboard.ts";
 import type { Benchmark } from "./harness.ts";
-import { image } from "./image.ts";
+import { image } from "./image/image.ts";
 import { doctor } from "./kgctl/doctor.ts";
 import { help } from "./kgctl/help.ts";
 import { manifests } from "./manifests.ts";
@@ -43,14 +43,12 @@ const NETWORK: readonly Benchmark[] = [
   repairs,
   apiRestart,
   realCluster,
-  joined,
   peerWrites,
   demo,
   clustersDemo,
   help,
   doctor,
   manifests,
-  image,
 ];
 
 const SERVICES: readonly Benchmark[] = [serviceLatency, serviceScale];
@@ -70,6 +68,8 @@ export const RECORDINGS = [
   { group: "in-location", file: "bench/traffic/in-location/results.json", benchmarks: [inLocation] },
   { group: "access", file: "bench/traffic/access/results.json", benchmarks: [access] },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
+  { group: "joined", file: "bench/clustermesh/joined/results.json", benchmarks: [joined] },
+  { group: "image", file: "bench/image/results.json", benchmarks: [image] },
   { group: "connectivity", file: "bench/kgctl/results.json", benchmarks: [connectivity] },
   { group: "controller", file: "bench/clustermesh/results.json", benchmarks: [controller] },
   { group: "services", file: "bench/clustermesh/services/results.json", benchmarks: SERVICES },
@@ -91,7 +91,7 @@ export const GROUPS: Readonly<Record<string, readonly Benchmark[]>> = {
   agent: AGENT,
   gateways: FAILOVER,
   tunnels: TUNNELS,
-  network: [...TUNNELS, ...NETWORK],
+  network: [...TUNNELS, ...NETWORK, joined, image],
   services: SERVICES,
   meshmesh: MESHMESH,
 };

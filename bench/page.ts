@@ -79,12 +79,10 @@ const LIMITS = `The sections on meshmesh and the dashboard describe their own se
 
 - The programs are the built \`kg\` and \`kgctl\`, started by \`bin/kg\` with the options that the image uses. They run in network namespaces,
   with the kernel's own routes, rules and nftables. The image has Node.js 24; Node.js 20 needs less memory.
-- WireGuard is the image's wireguard-go. The kernel's WireGuard moves packets faster. The runs other than \`tunnels\` and \`failover\`
-  were recorded with Debian 12's wireguard-go, which has no offloads.
+- WireGuard is the image's wireguard-go. The kernel's WireGuard moves packets faster.
 - The API server is the lab's embedded one, unless a section names kube-apiserver. It responds faster than a real one.
 - CPU is the scheduler's count for all threads of a process, without child processes such as \`nft\`. Memory is the resident set.
-- Times are medians where there are several samples. On a shared virtual machine they can vary by a factor of two between runs.
-- The load that thousands of agents together put on an API server is not measured.`;
+- Times are medians where there are several samples. On a shared virtual machine they can vary by a factor of two between runs.`;
 
 const KILO = `## Kilo, for comparison
 

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { type Benchmark, quantity } from "./harness.ts";
+import { type Benchmark, quantity } from "../harness.ts";
 
 export const image: Benchmark = {
   name: "image",
