@@ -98,7 +98,7 @@ export class Workload {
       if (container.ready === true && addresses.length > 0) return addresses;
       const { waiting, terminated } = fieldsOf(container.state);
       if (fieldsOf(terminated).exitCode === 2)
-        return `the image ${this.#image} is too old for this test; upgrade the agents, or set --image`;
+        return `the image ${this.#image} is too old for this test, which needs version 0.2.0; upgrade the agents, or set --image`;
       if (status.phase === "Failed" || clock.elapsed() > deadline) {
         const { reason = status.reason ?? status.phase, message = status.message } = fieldsOf(
           waiting ?? terminated,

@@ -28,7 +28,7 @@ const respond = (status: number, body: string) => (socket: WebSocket) =>
 /** By node: what happens when the request arrives, and the expected outcome. */
 const CASES: Record<string, readonly [(socket: WebSocket) => void, RegExp]> = {
   large: [respond(200, JSON.stringify(LARGE)), /^ok$/],
-  kilo: [respond(404, "404 page not found"), /^unsupported: .*Kilo's or an older/],
+  kilo: [respond(404, "404 page not found"), /^unsupported: .*Kilo's or of version 0\.1\.0 \(36eba79\)/],
   newer: [respond(200, '{"version":2}'), /^unsupported: .*upgrade kgctl/],
   starting: [respond(503, "start"), /^starting/],
   html: [respond(200, "<html>"), /^malformed: .*not JSON/],

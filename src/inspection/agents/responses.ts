@@ -164,7 +164,7 @@ function parseJson<T>({ status, body }: AgentResponse, path: string, schema: TSc
 
 function httpFailure(status: number, path: string): NoAnswer {
   if (status === 404 || status === 405)
-    return noAnswer("unsupported", `the agent has no ${path}; it is Kilo's or an older version`);
+    return noAnswer("unsupported", `the agent has no ${path}; it is Kilo's or of version 0.1.0 (36eba79)`);
   if (status === 503) return noAnswer("starting", "the agent is starting");
   return noAnswer("malformed", `the response to ${path} has HTTP status ${status}`);
 }
