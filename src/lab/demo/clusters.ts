@@ -114,7 +114,7 @@ function printFailures(
 ): void {
   const failures = describeFailures(checked);
   if (failures === "") return;
-  print(`${failures}\n\n${agentLogs(lab.nodes)}\n--- kg clustermesh\n${controller.tail(5)}\n`);
+  print(`${agentLogs(lab.nodes)}\n--- kg clustermesh\n${controller.tail(5)}\n\n${failures}\n`);
 }
 
 async function publish(lab: Lab): Promise<string> {

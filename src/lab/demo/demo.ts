@@ -81,7 +81,7 @@ async function startAndCheck(lab: Lab, options: DemoOptions): Promise<CheckedPat
   print(`\n${drawDiagram(diagramOf(items, DEMO_SUBNET), options.width)}\n`);
   print(`Round-trip time in ms:\n\n${pathTable(checked, columns)}\n`);
   const failures = describeFailures(checked);
-  if (failures !== "") print(`${failures}\n\n${agentLogs(lab.nodes)}`);
+  if (failures !== "") print(`${agentLogs(lab.nodes)}\n\n${failures}`);
   print(`${pathSummary(checked)}\n`);
   return checked;
 }
