@@ -31,6 +31,18 @@ function location({ file, line }) {
 function reason({ details }) {
   const error = details?.error?.cause ?? details?.error;
   if (error === undefined) return "";
-  const text = String(error.message ?? error).replaceAll(/\s*\n\s*/g, " | ");
-  return `: ${text.slice(0, 1500)}`;
+  return `: ${oneLine(error.message ?? error).slice(0, 1500)}${commandResult(error)}`;
+}
+
+/** The message of a failed command has only its standard error, but checks print their verdict to standard output. */
+function commandResult({ stdout, signal, status, code }) {
+  if (stdout === undefined) return "";
+  const ending = ` | ended with ${signal ?? status ?? code}`;
+  return stdout?.length > 0 ? `${ending} after: ${oneLine(stdout).slice(-1000)}` : ending;
+}
+
+function oneLine(text) {
+  return String(text)
+    .trim()
+    .replaceAll(/\s*\n\s*/g, " | ");
 }

@@ -64,6 +64,16 @@ describe("scripts/suites.mjs", () => {
     assert.doesNotMatch(output, /repeating/);
   });
 
+  it("names the exit status and the last output of a failed command in its summary", () => {
+    const running = (script: string) =>
+      `import { execSync } from "node:child_process"; import { test } from "node:test";
+      test("a", () => void execSync(${JSON.stringify(script)}));`;
+    const tests = [running("seq 5000; exit 3"), running("kill -KILL $$")];
+    const output = runSuites({ one: { paths: ["test"] } }, tests);
+    assert.match(output, /^FAILED one: .* ended with 3 after: .{0,1000} 4999 \| 5000$/m);
+    assert.match(output, /^FAILED one: .* ended with SIGKILL$/m);
+  });
+
   it("repeats a stalled measurement only if the machine paused, and only once", () => {
     const stall = `echo "fail stalled: it sent 1 of 200 pings" | tee .build/one.report`;
     const pause = "until test -e paused; do sleep 0.05; done; kill -STOP $!; sleep 1.2; kill -CONT $!";
